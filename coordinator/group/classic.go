@@ -71,9 +71,9 @@ type classicGroup struct {
 	pending map[string]bool
 	// pendingSync are members that owe a SyncGroup of this generation.
 	pendingSync map[string]bool
-	// unsettled is set when the log says that a rebalance is due: one was under
-	// way, or the group was a consumer group until just before.
-	unsettled bool
+	// rebalanceDue is set when the log says that a rebalance is due: a rebalance was in progress, or the group was a
+	// consumer group until just before.
+	rebalanceDue bool
 	// added is set when a member came during the initial delay.
 	added bool
 	// initialLeft is what remains of the initial delay's bound.
@@ -104,7 +104,7 @@ func (g *classicGroup) loaded(s *Shard, st *step) {
 	for _, m := range g.members {
 		s.watchSession(st, g, m)
 	}
-	if g.unsettled {
+	if g.rebalanceDue {
 		s.prepareRebalance(st, g)
 	}
 }
@@ -378,8 +378,8 @@ func (g *classicGroup) record() runtime.Record {
 	return runtime.Record{Key: groupKey(g.id), Value: v.AppendTo(nil)}
 }
 
-// unsettledRecord is the record from which the next coordinator begins a rebalance. It names no leader.
-func (g *classicGroup) unsettledRecord() runtime.Record {
+// rebalanceDueRecord returns the record that makes the next coordinator begin a rebalance. The record names no leader.
+func (g *classicGroup) rebalanceDueRecord() runtime.Record {
 	leaderless := *g
 	leaderless.leader = ""
 	return leaderless.record()
@@ -435,7 +435,7 @@ func classicFrom(id string, value []byte) (*classicGroup, error) {
 	}
 	if len(v.Members) > 0 {
 		g.state = stateStable
-		g.unsettled = v.Leader == nil
+		g.rebalanceDue = v.Leader == nil
 	}
 	return g, nil
 }

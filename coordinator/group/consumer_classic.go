@@ -40,7 +40,7 @@ func (s *Shard) joinConsumer(st *step, g *consumerGroup, r *joinRequest) error {
 	if s.cfg.MigrationPolicy == "disabled" {
 		return kerr.InconsistentGroupProtocol
 	}
-	if err := s.checkRoom(len(g.members), g.knows(r.MemberID, r.InstanceID)); err != nil {
+	if err := s.checkMaxSize(len(g.members), g.knows(r.MemberID, r.InstanceID)); err != nil {
 		return err
 	}
 	ps := protocolsOf(r.JoinGroupRequest)

@@ -106,7 +106,7 @@ func (s *Shard) advance(st *step, g *consumerGroup, was, now *consumerMember, ow
 }
 
 func (s *Shard) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
-	bad := func(message string) error { return refuse(kerr.InvalidRequest, "%s", message) }
+	bad := func(message string) error { return reject(kerr.InvalidRequest, "%s", message) }
 	member := &req.MemberID
 	if req.Version == 0 && req.MemberEpoch == 0 {
 		member = nil // the coordinator chooses one
@@ -121,7 +121,7 @@ func (s *Shard) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		return bad("MemberEpoch is invalid.")
 	}
 	if req.ServerAssignor != nil && !slices.Contains(s.cfg.ConsumerAssignors, *req.ServerAssignor) {
-		return refuse(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
+		return reject(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			*req.ServerAssignor, strings.Join(s.cfg.ConsumerAssignors, ", "))
 	}
 	if req.MemberEpoch != 0 {
@@ -150,14 +150,14 @@ func ownedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest) (owned assignor.As
 // classic group becomes a consumer group, with its members if it has some.
 func (s *Shard) consumerGroupFor(st *step, id, memberID string, instanceID *string, join bool) (*consumerGroup, error) {
 	if g := s.consumer(id); g != nil {
-		return g, s.checkRoom(len(g.members), g.knows(memberID, instanceID))
+		return g, s.checkMaxSize(len(g.members), g.knows(memberID, instanceID))
 	}
 	old := s.classic(id)
 	switch {
 	case s.groups[id] == nil && !join:
-		return nil, refuse(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
+		return nil, reject(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
 	case s.groups[id] != nil && (old == nil || !join):
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 	case old != nil && !old.isEmpty():
 		return s.upgrade(st, old, memberID)
 	case old != nil:
@@ -174,9 +174,9 @@ func (s *Shard) consumerGroupFor(st *step, id, memberID string, instanceID *stri
 	return g, nil
 }
 
-func (s *Shard) checkRoom(members int, isMember bool) error {
+func (s *Shard) checkMaxSize(members int, isMember bool) error {
 	if !isMember && members >= s.cfg.ConsumerMaxSize {
-		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", s.cfg.ConsumerMaxSize)
+		return reject(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", s.cfg.ConsumerMaxSize)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (s *Shard) admitMember(st *step, g *consumerGroup, req *kmsg.ConsumerGroupH
 	m := g.members[req.MemberID]
 	if m == nil {
 		if req.MemberEpoch != 0 {
-			return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+			return nil, reject(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 		}
 		return &consumerMember{id: req.MemberID}, nil
 	}
@@ -205,9 +205,9 @@ func (s *Shard) admitStatic(st *step, g *consumerGroup, req *kmsg.ConsumerGroupH
 	if req.MemberEpoch != 0 {
 		switch {
 		case !known:
-			return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", instance)
+			return nil, reject(kerr.UnknownMemberID, "Instance id %s is unknown.", instance)
 		case id != req.MemberID:
-			return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, instance, id)
+			return nil, reject(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, instance, id)
 		}
 		m := g.members[id]
 		return m, m.checkEpoch(req.MemberEpoch, owned, saidOwned)
@@ -221,7 +221,7 @@ func (s *Shard) admitStatic(st *step, g *consumerGroup, req *kmsg.ConsumerGroupH
 	holder := g.members[id]
 	if holder.classic == nil && holder.epoch != epochLeaveStatic {
 		if !s.mayTakeInstanceID(g.id, &holder.presence) {
-			return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", req.MemberID, instance, id)
+			return nil, reject(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", req.MemberID, instance, id)
 		}
 		s.report(st, MemberCrashed, g.id, id, holder.client, reasonStaticRestarted)
 	}
@@ -253,9 +253,9 @@ func (m *consumerMember) checkEpoch(epoch int32, owned assignor.Assignment, said
 	case epoch == 0: // it was fenced, or started anew under its old id
 		return nil
 	case epoch > m.epoch:
-		return refuse(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
+		return reject(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
 	case epoch < m.epoch && (epoch != m.previousEpoch || !saidOwned || !subset(owned, m.assigned)):
-		return refuse(kerr.FencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
+		return reject(kerr.FencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
 	}
 	return nil
 }
@@ -309,7 +309,7 @@ func compileRegex(expression string) (*regexp.Regexp, error) {
 		if i := strings.LastIndex(reason, ": `"); i >= 0 {
 			reason = reason[:i]
 		}
-		return nil, refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", expression, reason)
+		return nil, reject(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", expression, reason)
 	}
 	return regexp.Compile("^(?:" + expression + ")$")
 }
@@ -500,23 +500,23 @@ func (s *Shard) consumerLeave(st *step, req *kmsg.ConsumerGroupHeartbeatRequest)
 	g := s.consumer(req.Group)
 	if g == nil {
 		if s.groups[req.Group] != nil {
-			return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
+			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
 		}
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", req.Group)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", req.Group)
 	}
 	var m *consumerMember
 	if req.InstanceID == nil {
 		m = g.members[req.MemberID]
 		if m == nil {
-			return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+			return nil, reject(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 		}
 	} else {
 		id, known := g.static[*req.InstanceID]
 		switch {
 		case !known:
-			return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
+			return nil, reject(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
 		case id != req.MemberID:
-			return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, id)
+			return nil, reject(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, id)
 		}
 		m = g.members[id]
 	}

@@ -111,8 +111,8 @@ func (s *Shard) join(st *step, r *joinRequest) error {
 // newMemberID cuts a prefix with which the id would not fit into a response, or into the group's record.
 func (s *Shard) newMemberID(prefix string) string {
 	suffix := "-" + s.newID()
-	if room := math.MaxInt16 - len(suffix); len(prefix) > room {
-		prefix = strings.ToValidUTF8(prefix[:room], "")
+	if maxPrefix := math.MaxInt16 - len(suffix); len(prefix) > maxPrefix {
+		prefix = strings.ToValidUTF8(prefix[:maxPrefix], "")
 	}
 	return prefix + suffix
 }
@@ -368,12 +368,12 @@ func (s *Shard) completeJoin(st *step, g *classicGroup) {
 // storeMemberIDs writes a generation that has no assignment yet, before its members learn their ids. Else the next
 // coordinator would fence a static member that came back during the rebalance, as Kafka's does.
 func (s *Shard) storeMemberIDs(st *step, g *classicGroup) {
-	record := g.unsettledRecord()
+	record := g.rebalanceDueRecord()
 	if s.tooLarge(record) {
 		// A coordinator that knows no member has all of them join anew.
-		nobody := *g
-		nobody.order = nil
-		record = nobody.unsettledRecord()
+		withoutMembers := *g
+		withoutMembers.order = nil
+		record = withoutMembers.rebalanceDueRecord()
 	}
 	g.store(st, record)
 }

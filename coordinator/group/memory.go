@@ -17,7 +17,7 @@ type Gate interface {
 }
 
 // errNoMemory is not retriable, because sarama drops a commit silently after COORDINATOR_LOAD_IN_PROGRESS.
-var errNoMemory = refuse(kerr.PolicyViolation, "The broker has no memory for more groups with such ids. Reuse a group.id, and run gregor doctor.")
+var errNoMemory = reject(kerr.PolicyViolation, "The broker has no memory for more groups with such ids. Reuse a group.id, and run gregor doctor.")
 
 // admitGroup comes before a client's request creates a group. A group that exists may always change its protocol.
 func (s *Shard) admitGroup(id string) error {

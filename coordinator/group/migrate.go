@@ -16,7 +16,7 @@ import (
 // written if it is refused.
 func (s *Shard) upgrade(st *step, old *classicGroup, joining string) (*consumerGroup, error) {
 	no := func(reason string) error {
-		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s", old.id, reason)
+		return reject(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s", old.id, reason)
 	}
 	switch {
 	case s.cfg.MigrationPolicy != "upgrade" && s.cfg.MigrationPolicy != "bidirectional":
@@ -26,7 +26,7 @@ func (s *Shard) upgrade(st *step, old *classicGroup, joining string) (*consumerG
 	case len(old.members) > s.cfg.ConsumerMaxSize:
 		return nil, no("the group size exceeds the consumer group maximum size.")
 	}
-	if err := s.checkRoom(len(old.members), old.members[joining] != nil); err != nil {
+	if err := s.checkMaxSize(len(old.members), old.members[joining] != nil); err != nil {
 		return nil, err
 	}
 	members := make([]*consumerMember, 0, len(old.members))
@@ -152,12 +152,12 @@ func (s *Shard) downgradable(g *consumerGroup, without ...*consumerMember) bool 
 func (s *Shard) downgrade(st *step, g *consumerGroup, leaving []*consumerMember, joined *consumerMember) bool {
 	c := newClassicGroup(g.id, st.now)
 	c.generation = g.epoch
-	settled := joined != nil
+	isStable := joined != nil
 	for _, m := range g.sortedMembers() {
 		if slices.Contains(leaving, m) {
 			continue
 		}
-		settled = settled && m.epoch == g.epoch && m.state == memberStable
+		isStable = isStable && m.epoch == g.epoch && m.state == memberStable
 		c.add(&member{
 			id: m.id, instanceID: m.instanceID, client: m.client,
 			rebalanceTimeoutMs: m.rebalanceTimeoutMs, sessionTimeoutMs: m.classic.sessionTimeoutMs,
@@ -177,8 +177,8 @@ func (s *Shard) downgrade(st *step, g *consumerGroup, leaving []*consumerMember,
 		m.assignment = encodeAssignment(img, union(was.assigned, was.revoking), m.metadata(c.protocol))
 	}
 	record := c.record()
-	if !settled {
-		record = c.unsettledRecord()
+	if !isStable {
+		record = c.rebalanceDueRecord()
 	}
 	if s.tooLarge(record) {
 		return false
@@ -194,7 +194,7 @@ func (s *Shard) downgrade(st *step, g *consumerGroup, leaving []*consumerMember,
 	for _, m := range c.inOrder() {
 		s.watchSession(st, c, m)
 	}
-	if !settled {
+	if !isStable {
 		s.prepareRebalance(st, c)
 	}
 	return true

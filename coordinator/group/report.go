@@ -113,8 +113,9 @@ func (s *Shard) reportEpoch(st *step, group string) {
 	}
 }
 
-// reportSettled ends the rebalances of all kinds of groups. A heartbeat that changes nothing has no records, and costs nothing here.
-func (s *Shard) reportSettled(r *runtime.Result, id string) {
+// reportRebalanceEnd reports the end of a rebalance, for all kinds of groups. A heartbeat that changes nothing has no
+// records, and costs nothing here.
+func (s *Shard) reportRebalanceEnd(r *runtime.Result, id string) {
 	if !s.cfg.ReportChanges || len(r.Records) == 0 {
 		return
 	}

@@ -84,8 +84,8 @@ type step struct {
 	runtime.Result
 }
 
-// refusable is a step that changes nothing but by its records.
-func refusable(now time.Time) *step {
+// rejectable returns a step that changes the state only through its records, so that the runtime can reject the step.
+func rejectable(now time.Time) *step {
 	return &step{now: now, Result: runtime.Result{Refusable: true}}
 }
 

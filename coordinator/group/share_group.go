@@ -38,11 +38,10 @@ type shareGroup struct {
 	members    map[string]*shareMember
 	target     map[string]assignor.Assignment
 	partitions sharePartitions
-	// checked is the revision of the metadata that hash was last compared at. At the revision
-	// settled every partition of the subscribed topics was ready and assigned, and nothing
-	// changed since. Both are soft.
-	checked, settled int64
-	heard            runtime.Heard
+	// checked is the metadata revision at which hash was last compared. At the revision fullyAssigned, every partition of
+	// the subscribed topics was ready and assigned, and nothing has changed since. Neither is stored.
+	checked, fullyAssigned int64
+	heard                  runtime.Heard
 	// round is soft, and nil until work for the share coordinator is handed out.
 	round *shareRound
 }
@@ -119,7 +118,7 @@ func (g *shareGroup) sortedMembers() []*shareMember {
 
 // errNotConsumer is what requests about committed offsets are told: a share group has none.
 func (g *shareGroup) errNotConsumer() error {
-	return refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", g.id)
+	return reject(kerr.GroupIDNotFound, "Group %s is not a consumer group.", g.id)
 }
 
 func (g *shareGroup) admitCommit(*Shard, *step, committer) (func(topicIDPartition) error, error) {
@@ -236,11 +235,11 @@ func (g *shareGroup) tombstones() []runtime.Record {
 func (s *Shard) DescribeShareGroup(_ time.Time, t runtime.Ticket, id string) runtime.Result {
 	resp := kmsg.NewShareGroupDescribeResponseGroup()
 	resp.GroupID = id
-	answer := runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
+	result := runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
 	g := s.share(id)
 	if id == "" {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
-		return answer
+		return result
 	}
 	if g == nil {
 		message := "Group " + id + " not found."
@@ -248,7 +247,7 @@ func (s *Shard) DescribeShareGroup(_ time.Time, t runtime.Ticket, id string) run
 			message = "Group " + id + " is not a share group."
 		}
 		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, &message
-		return answer
+		return result
 	}
 	img := s.image()
 	resp.GroupState, resp.GroupEpoch, resp.AssignmentEpoch, resp.Assignor = g.stateName(), g.epoch, g.targetEpoch, "simple"
@@ -263,5 +262,5 @@ func (s *Shard) DescribeShareGroup(_ time.Time, t runtime.Ticket, id string) run
 		}
 		resp.Members = append(resp.Members, e)
 	}
-	return answer
+	return result
 }

@@ -99,7 +99,7 @@ func (s *Shard) shareHeartbeat(st *step, req *kmsg.ShareGroupHeartbeatRequest, c
 	}
 	img := s.image()
 	var missing map[assignor.TopicID]topicPartitions
-	if g.settled != img.Revision {
+	if g.fullyAssigned != img.Revision {
 		missing = g.missing(img)
 	}
 	s.moveShareEpoch(st, g, img, bump, len(missing) > 0)
@@ -118,7 +118,7 @@ func (s *Shard) shareHeartbeat(st *step, req *kmsg.ShareGroupHeartbeatRequest, c
 }
 
 func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
-	bad := func(message string) error { return refuse(kerr.InvalidRequest, "%s", message) }
+	bad := func(message string) error { return reject(kerr.InvalidRequest, "%s", message) }
 	if err := checkNames(&req.MemberID, &req.GroupID, nil, req.RackID); err != nil {
 		return err
 	}
@@ -138,9 +138,9 @@ func (s *Shard) admitShareMember(req *kmsg.ShareGroupHeartbeatRequest) (*shareGr
 	switch {
 	case g != nil:
 	case s.groups[req.GroupID] != nil:
-		return nil, nil, refuse(kerr.GroupIDNotFound, "Group %s is not a share group.", req.GroupID)
+		return nil, nil, reject(kerr.GroupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	case req.MemberEpoch != 0:
-		return nil, nil, refuse(kerr.GroupIDNotFound, "Share group %s not found.", req.GroupID)
+		return nil, nil, reject(kerr.GroupIDNotFound, "Share group %s not found.", req.GroupID)
 	default:
 		if err := s.admitGroup(req.GroupID); err != nil {
 			return nil, nil, err
@@ -149,19 +149,19 @@ func (s *Shard) admitShareMember(req *kmsg.ShareGroupHeartbeatRequest) (*shareGr
 	}
 	m := g.members[req.MemberID]
 	if m == nil && len(g.members) >= s.cfg.Share.MaxSize {
-		return nil, nil, refuse(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", s.cfg.Share.MaxSize)
+		return nil, nil, reject(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", s.cfg.Share.MaxSize)
 	}
 	const rest = "The member must abandon all its partitions and rejoin."
 	switch epoch := req.MemberEpoch; {
 	case m == nil && epoch != 0:
-		return nil, nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+		return nil, nil, reject(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	case m == nil:
 		m = &shareMember{id: req.MemberID}
 	case epoch == 0:
 	case epoch > m.epoch:
-		return nil, nil, refuse(kerr.FencedMemberEpoch, "The share group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
+		return nil, nil, reject(kerr.FencedMemberEpoch, "The share group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
 	case epoch < m.epoch && epoch != m.previousEpoch:
-		return nil, nil, refuse(kerr.FencedMemberEpoch, "The share group member has a smaller member epoch (%d) than the one known by the group coordinator (%d), and it does not match the previous member epoch (%d). %s", epoch, m.epoch, m.previousEpoch, rest)
+		return nil, nil, reject(kerr.FencedMemberEpoch, "The share group member has a smaller member epoch (%d) than the one known by the group coordinator (%d), and it does not match the previous member epoch (%d). %s", epoch, m.epoch, m.previousEpoch, rest)
 	}
 	s.groups[g.id] = g // nothing can keep the member out now
 	return g, m, nil
@@ -171,9 +171,9 @@ func (s *Shard) admitShareMember(req *kmsg.ShareGroupHeartbeatRequest) (*shareGr
 // the target assignment of the newest epoch, but not sooner than the assignment interval after
 // the last. What is unready is about to be, and is not to wait for that.
 func (s *Shard) moveShareEpoch(st *step, g *shareGroup, img *metadata.Image, bump, unready bool) {
-	if !bump && g.targetEpoch >= g.epoch && g.settled != img.Revision {
+	if !bump && g.targetEpoch >= g.epoch && g.fullyAssigned != img.Revision {
 		if bump = g.pending(img); !bump && !unready {
-			g.settled = img.Revision
+			g.fullyAssigned = img.Revision
 		}
 	}
 	if bump || g.checked != img.Revision {
@@ -239,13 +239,13 @@ func (s *Shard) shareLeave(st *step, req *kmsg.ShareGroupHeartbeatRequest) (*Sha
 	g := s.share(req.GroupID)
 	if g == nil {
 		if s.groups[req.GroupID] != nil {
-			return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a share group.", req.GroupID)
+			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a share group.", req.GroupID)
 		}
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", req.GroupID)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", req.GroupID)
 	}
 	m := g.members[req.MemberID]
 	if m == nil {
-		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+		return nil, reject(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	}
 	s.report(st, MemberLeft, g.id, m.id, m.client, "")
 	s.removeShareMember(st, g, m)

@@ -31,9 +31,9 @@ func (s *Shard) emptyShare(id string) (*shareGroup, error) {
 	g := s.share(id)
 	switch {
 	case g == nil && s.groups[id] != nil:
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
 	case g == nil:
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", id)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", id)
 	case !g.isEmpty():
 		return nil, kerr.NonEmptyGroup
 	}
@@ -111,7 +111,7 @@ func (s *Shard) DeleteShareState(now time.Time, t runtime.Ticket, id string, top
 
 // ShareStateDeleted notes that the share coordinator has nothing of topics any more.
 func (s *Shard) ShareStateDeleted(now time.Time, t runtime.Ticket, id string, topics []metadata.ID) runtime.Result {
-	st := refusable(now)
+	st := rejectable(now)
 	st.reply(t, true)
 	if g := s.share(id); g != nil {
 		s.forgetShareTopics(st, g, topics)
@@ -121,7 +121,7 @@ func (s *Shard) ShareStateDeleted(now time.Time, t runtime.Ticket, id string, to
 
 // ForgetShareTopics drops what share groups know of topics that were deleted.
 func (s *Shard) ForgetShareTopics(now time.Time, t runtime.Ticket, topics []metadata.ID) runtime.Result {
-	st := refusable(now)
+	st := rejectable(now)
 	st.Divisible = true
 	st.reply(t, true)
 	for _, id := range sortedKeys(s.groups) {

@@ -97,7 +97,7 @@ func (g *shareGroup) replay(key []string, stored runtime.Record) error {
 		return err
 	}
 	if r.Type != typeShareCurrent {
-		g.settled = 0
+		g.fullyAssigned = 0
 	}
 	switch v := r.Value.(type) {
 	case *records.ShareGroupMemberMetadataValue:
@@ -147,7 +147,7 @@ func (g *shareGroup) memberOr(id string) *shareMember {
 }
 
 func (s *Shard) replayShareTombstone(g *shareGroup, kind int16, key []string) {
-	g.settled = 0
+	g.fullyAssigned = 0
 	switch kind {
 	case typeShareGroup:
 		delete(s.groups, g.id)

@@ -233,7 +233,7 @@ func (s *Shard) ConfirmShareRound(now time.Time, t runtime.Ticket, id string, r 
 	if g == nil {
 		return replyOnly(t, false)
 	}
-	st := refusable(now)
+	st := rejectable(now)
 	st.Records = append(st.Records, sharePartitionsRecord(id, g.partitions))
 	st.reply(t, true)
 	return st.Result

@@ -32,11 +32,11 @@ func (g *streamsGroup) tombstones() []runtime.Record {
 func (s *Shard) DescribeStreamsGroup(_ time.Time, t runtime.Ticket, id string) runtime.Result {
 	resp := kmsg.NewStreamsGroupDescribeResponseGroup()
 	resp.Group = id
-	answer := runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
+	result := runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
 	g := s.streams(id)
 	if id == "" {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
-		return answer
+		return result
 	}
 	if g == nil {
 		message := "Group " + id + " not found."
@@ -44,7 +44,7 @@ func (s *Shard) DescribeStreamsGroup(_ time.Time, t runtime.Ticket, id string) r
 			message = "Group " + id + " is not a streams group."
 		}
 		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, &message
-		return answer
+		return result
 	}
 	resp.State, resp.Epoch, resp.AssignmentEpoch, resp.AssignorName = g.stateName(), g.epoch, g.targetEpoch, kmsg.StringPtr(streamsAssignor)
 	if g.topology != nil {
@@ -54,7 +54,7 @@ func (s *Shard) DescribeStreamsGroup(_ time.Time, t runtime.Ticket, id string) r
 	for _, m := range g.sortedMembers() {
 		resp.Members = append(resp.Members, m.describe(g.target[m.id]))
 	}
-	return answer
+	return result
 }
 
 // describeTopology has the numbers of partitions once all topics are there.

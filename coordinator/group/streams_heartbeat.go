@@ -100,7 +100,7 @@ func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatReques
 	if req.ShutdownApplication {
 		g.stopAll(req.MemberID)
 	}
-	return s.streamsAnswer(st, g, &was, b), nil
+	return s.streamsResponse(st, g, &was, b), nil
 }
 
 // streamsBeat is a heartbeat with what was read from it.
@@ -126,7 +126,7 @@ func (g *streamsGroup) stopAll(asked string) {
 
 // read checks what can be checked without the group.
 func (b *streamsBeat) read() error {
-	bad := func(message string) error { return refuse(kerr.InvalidRequest, "%s", message) }
+	bad := func(message string) error { return reject(kerr.InvalidRequest, "%s", message) }
 	joins, said := b.MemberEpoch == 0, b.ActiveTasks != nil || b.StandbyTasks != nil || b.WarmupTasks != nil
 	if err := checkNames(&b.MemberID, &b.Group, b.InstanceID, b.RackID); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (b *streamsBeat) read() error {
 	case b.MemberEpoch == epochLeaveStatic && b.InstanceID == nil:
 		return bad("InstanceId can't be null.")
 	case b.MemberEpoch < epochLeaveStatic:
-		return refuse(kerr.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", b.MemberEpoch)
+		return reject(kerr.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", b.MemberEpoch)
 	case said && (b.ActiveTasks == nil || b.StandbyTasks == nil || b.WarmupTasks == nil):
 		return bad("If one task-type is non-null, all must be non-null.")
 	case !joins && b.Topology != nil:
@@ -155,7 +155,7 @@ func (b *streamsBeat) read() error {
 	if b.Topology != nil {
 		if b.topology, err = streams.ParseTopology(b.Topology); err != nil {
 			if bad := (*streams.InvalidTopology)(nil); errors.As(err, &bad) {
-				return refuse(bad.Code, "%s", bad.Message)
+				return reject(bad.Code, "%s", bad.Message)
 			}
 			return err
 		}
@@ -184,7 +184,7 @@ func taskOffsets(in []kmsg.TaskOffset) (map[streams.TaskID]int64, error) {
 	for _, o := range in {
 		id := streams.TaskID{Subtopology: o.SubtopologyID, Partition: o.Partition}
 		if _, twice := out[id]; twice {
-			return nil, refuse(kerr.InvalidRequest, "Task offsets contain a duplicate entry for subtopology %s and partition %d.", o.SubtopologyID, o.Partition)
+			return nil, reject(kerr.InvalidRequest, "Task offsets contain a duplicate entry for subtopology %s and partition %d.", o.SubtopologyID, o.Partition)
 		}
 		out[id] = o.Offset
 	}
@@ -200,9 +200,9 @@ func (s *Shard) admitStreamsMember(now time.Time, b *streamsBeat) (*streamsGroup
 	switch {
 	case g != nil:
 	case old == nil && !joins:
-		return nil, nil, refuse(kerr.GroupIDNotFound, "Streams group %s not found.", b.Group)
+		return nil, nil, reject(kerr.GroupIDNotFound, "Streams group %s not found.", b.Group)
 	case old != nil && (!joins || s.classic(b.Group) == nil || !old.isEmpty()):
-		return nil, nil, refuse(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
+		return nil, nil, reject(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
 	default:
 		if err := s.admitGroup(b.Group); err != nil {
 			return nil, nil, err
@@ -215,7 +215,7 @@ func (s *Shard) admitStreamsMember(now time.Time, b *streamsBeat) (*streamsGroup
 	}
 	if m == nil {
 		if len(g.members) >= s.cfg.Streams.MaxSize {
-			return nil, nil, refuse(kerr.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", s.cfg.Streams.MaxSize)
+			return nil, nil, reject(kerr.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", s.cfg.Streams.MaxSize)
 		}
 		m = &streamsMember{id: b.MemberID, rebalanceTimeoutMs: -1, topologyEpoch: -1}
 	}
@@ -228,7 +228,7 @@ func (s *Shard) admitStreamsMember(now time.Time, b *streamsBeat) (*streamsGroup
 		b.succeeds, m = true, &streamsMember{id: b.MemberID, rebalanceTimeoutMs: -1, topologyEpoch: -1}
 	}
 	if g.topology == nil && !joins { // of a log that lost it
-		return nil, nil, refuse(kerr.FencedMemberEpoch, "The topology of group %s is not known. The member must abandon all its tasks and rejoin.", g.id)
+		return nil, nil, reject(kerr.FencedMemberEpoch, "The topology of group %s is not known. The member must abandon all its tasks and rejoin.", g.id)
 	}
 	if !joins {
 		g.configure(s.image())
@@ -260,7 +260,7 @@ func (g *streamsGroup) succession(now time.Time) error {
 		case m.epoch == epochLeaveStatic:
 		case m.spoke.After(g.successor):
 			g.successor = time.Time{}
-			return refuse(kerr.InvalidRequest, "Topology updates are not supported yet.")
+			return reject(kerr.InvalidRequest, "Topology updates are not supported yet.")
 		case now.Before(m.due):
 			gone = false
 		}
@@ -282,13 +282,13 @@ func (g *streamsGroup) checkTasks(m *streamsMember, b *streamsBeat) error {
 		for _, t := range tasks {
 			i := slices.IndexFunc(g.configured.Subtopologies, func(sub streams.ConfiguredSubtopology) bool { return sub.ID == t.SubtopologyID })
 			if i < 0 {
-				return refuse(kerr.InvalidRequest, "Subtopology %s does not exist in the topology.", t.SubtopologyID)
+				return reject(kerr.InvalidRequest, "Subtopology %s does not exist in the topology.", t.SubtopologyID)
 			}
 			n := g.configured.Subtopologies[i].Tasks
 			for _, p := range t.Partitions {
 				id := streams.TaskID{Subtopology: t.SubtopologyID, Partition: p}
 				if (p < 0 || p >= n) && m.assigned[id] == taskNone && m.revoking[id] == taskNone {
-					return refuse(kerr.InvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", p, t.SubtopologyID, n)
+					return reject(kerr.InvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", p, t.SubtopologyID, n)
 				}
 			}
 		}
@@ -308,18 +308,18 @@ func (s *Shard) streamsSender(g *streamsGroup, b *streamsBeat) (*streamsMember, 
 		id, known := g.static[*b.InstanceID]
 		switch {
 		case !known && b.MemberEpoch != 0:
-			return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *b.InstanceID)
+			return nil, reject(kerr.UnknownMemberID, "Instance id %s is unknown.", *b.InstanceID)
 		case !known || id == b.MemberID:
 		case b.MemberEpoch != 0:
-			return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", b.MemberID, *b.InstanceID, id)
+			return nil, reject(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", b.MemberID, *b.InstanceID, id)
 		case g.members[id].epoch != epochLeaveStatic && !s.mayTakeInstanceID(g.id, &g.members[id].presence):
-			return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", b.MemberID, *b.InstanceID, id)
+			return nil, reject(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", b.MemberID, *b.InstanceID, id)
 		default:
 			return g.members[id], nil
 		}
 	}
 	if m == nil && b.MemberEpoch != 0 {
-		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", b.MemberID, g.id)
+		return nil, reject(kerr.UnknownMemberID, "Member %s is not a member of group %s.", b.MemberID, g.id)
 	}
 	if m == nil || b.MemberEpoch < 0 {
 		return m, nil
@@ -335,9 +335,9 @@ func (m *streamsMember) checkEpoch(epoch int32, owned taskRoles) error {
 	case epoch == 0: // it was fenced, or started anew under its old id
 		return nil
 	case epoch > m.epoch:
-		return refuse(kerr.FencedMemberEpoch, "The streams group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
+		return reject(kerr.FencedMemberEpoch, "The streams group member has a greater member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
 	case epoch < m.epoch && (epoch != m.previousEpoch || owned == nil || !contains(m.assigned, owned)):
-		return refuse(kerr.FencedMemberEpoch, "The streams group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
+		return reject(kerr.FencedMemberEpoch, "The streams group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). %s", epoch, m.epoch, rest)
 	}
 	return nil
 }
@@ -438,9 +438,9 @@ func (s *Shard) streamsLeave(st *step, b *streamsBeat) (*StreamsHeartbeat, error
 	g := s.streams(b.Group)
 	if g == nil {
 		if s.groups[b.Group] != nil {
-			return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
+			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
 		}
-		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", b.Group)
+		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", b.Group)
 	}
 	m, err := s.streamsSender(g, b)
 	if err != nil {

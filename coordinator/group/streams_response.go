@@ -12,9 +12,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// streamsAnswer tells a member what it has now, and how the application is. was is the member
-// before.
-func (s *Shard) streamsAnswer(st *step, g *streamsGroup, was *streamsMember, b *streamsBeat) *StreamsHeartbeat {
+// streamsResponse tells a member its current assignment and the status of the application. was is the member's previous
+// state.
+func (s *Shard) streamsResponse(st *step, g *streamsGroup, was *streamsMember, b *streamsBeat) *StreamsHeartbeat {
 	m, own, joins := g.members[b.MemberID], s.groupConfig(g.id), b.MemberEpoch == 0
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = m.id, m.epoch

@@ -26,7 +26,7 @@ func (s *Shard) wholly(group string, handle func() runtime.Result) runtime.Resul
 	s.changes.noting = false
 	if !s.tooLarge(r.Records...) {
 		s.changes.forget()
-		s.reportSettled(&r, group)
+		s.reportRebalanceEnd(&r, group)
 		if g := s.consumer(group); g != nil {
 			g.shrinkIfEmpty()
 		}
@@ -34,7 +34,7 @@ func (s *Shard) wholly(group string, handle func() runtime.Result) runtime.Resul
 	}
 	s.changes.undo()
 	restore(s.groups, group, was, existed)
-	return runtime.Result{Refused: refuse(kerr.UnknownServerError,
+	return runtime.Result{Refused: reject(kerr.UnknownServerError,
 		"Group %s would need a record that is larger than max.message.bytes of %s.", group, metadata.OffsetsTopic)}
 }
 
@@ -112,7 +112,7 @@ func (g *shareGroup) before(key []string) (undo func()) {
 	}
 	return func() {
 		*g = own
-		g.checked, g.settled = 0, 0
+		g.checked, g.fullyAssigned = 0, 0
 		restore(g.target, id, target, target != nil)
 		restore(g.members, id, m, m != nil)
 		if m != nil {
@@ -179,19 +179,19 @@ func (g *consumerGroup) clone() anyGroup {
 	return &c
 }
 
-// refusal is a Kafka error with a message of its own.
-type refusal struct {
+// rejection is a Kafka error with a message of its own.
+type rejection struct {
 	code    *kerr.Error
 	message string
 }
 
-func (r *refusal) Error() string { return r.code.Message + ": " + r.message }
+func (r *rejection) Error() string { return r.code.Message + ": " + r.message }
 
-func (r *refusal) Unwrap() error { return r.code }
+func (r *rejection) Unwrap() error { return r.code }
 
 // message is what to tell the client beside the code, "" for nothing.
 func message(err error) string {
-	if r := (*refusal)(nil); errors.As(err, &r) {
+	if r := (*rejection)(nil); errors.As(err, &r) {
 		return r.message
 	}
 	return ""
@@ -200,15 +200,15 @@ func message(err error) string {
 // Message is what to tell the client beside the code of an error, "" for nothing.
 func Message(err error) string { return message(err) }
 
-func refuse(e *kerr.Error, format string, args ...any) error {
-	return &refusal{e, fmt.Sprintf(format, args...)}
+func reject(e *kerr.Error, format string, args ...any) error {
+	return &rejection{e, fmt.Sprintf(format, args...)}
 }
 
 // checkNames refuses a heartbeat, of any kind of group, that has a blank name. Nil is no name.
 func checkNames(member, group, instance, rack *string) error {
 	for i, name := range []*string{member, group, instance, rack} {
 		if name != nil && strings.TrimSpace(*name) == "" {
-			return refuse(kerr.InvalidRequest, "%s can't be empty.", []string{"MemberId", "GroupId", "InstanceId", "RackId"}[i])
+			return reject(kerr.InvalidRequest, "%s can't be empty.", []string{"MemberId", "GroupId", "InstanceId", "RackId"}[i])
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ type Member struct {
 	Offsets map[TaskID]int64
 }
 
-var errNobody = errors.New("no member is there to take the tasks")
+var errNoMembers = errors.New("no member is there to take the tasks")
 
 // Assign shares the tasks out, as Kafka's assignor "sticky" does. Every task is
 // active with one member. A task stays with who has it, unless that member has more
@@ -46,7 +46,7 @@ var errNobody = errors.New("no member is there to take the tasks")
 func Assign(spec Spec) (map[string]Assignment, error) {
 	a := newAssigning(spec)
 	if len(a.members) == 0 && len(a.tasks) > 0 {
-		return nil, errNobody
+		return nil, errNoMembers
 	}
 	a.assignActive()
 	a.assignStandbys()
@@ -308,9 +308,9 @@ func (a *assigning) leastLoadedMember(p int) int {
 	})
 }
 
-// compareRoom compares the members that two processes would give a task to, then
-// the processes.
-func (a *assigning) compareRoom(p, q int) int {
+// compareMemberLoad compares the load of the members to which two processes would give a task, and then the load of the
+// processes.
+func (a *assigning) compareMemberLoad(p, q int) int {
 	return cmp.Or(
 		cmp.Compare(a.members[a.leastLoadedMember(p)].tasks, a.members[a.leastLoadedMember(q)].tasks),
 		a.compareLoad(p, q),

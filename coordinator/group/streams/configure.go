@@ -80,8 +80,8 @@ func Configure(t *Topology, topics Topics) Configured {
 // end with its text.
 func misfit(err error) Configured {
 	detail := err.Error()
-	if refused := (*InvalidTopology)(nil); errors.As(err, &refused) {
-		detail = refused.Message
+	if topologyErr := (*InvalidTopology)(nil); errors.As(err, &topologyErr) {
+		detail = topologyErr.Message
 	}
 	return Configured{Status: IncorrectlyPartitionedTopics, Detail: detail}
 }

@@ -52,5 +52,5 @@ func (h processHeap) leastWithout(a *assigning, t *task) int {
 
 // less compares two places.
 func (h processHeap) less(a *assigning, i, j int) bool {
-	return a.compareRoom(h[i], h[j]) < 0
+	return a.compareMemberLoad(h[i], h[j]) < 0
 }

@@ -40,8 +40,8 @@ func (a *assigning) near(n int, t *task) int {
 	return shared
 }
 
-// hasRoom says whether a process at the place does not hold the task.
-func (a *assigning) hasRoom(n int, t *task) bool {
+// hasFreeProcess reports whether the place has a process that does not hold the task.
+func (a *assigning) hasFreeProcess(n int, t *task) bool {
 	taken := 0
 	for _, m := range t.holders {
 		if a.processes[a.members[m].process].place == n {
@@ -55,7 +55,7 @@ func (a *assigning) hasRoom(n int, t *task) bool {
 func (a *assigning) leastNear(t *task) int {
 	least := -1
 	for n := range a.places {
-		if !a.hasRoom(n, t) {
+		if !a.hasFreeProcess(n, t) {
 			continue
 		}
 		if near := a.near(n, t); least < 0 || near < least {
@@ -90,11 +90,11 @@ func (a *assigning) giveFarthest(t *task) {
 	var best processHeap
 	at := -1
 	for n := range a.places {
-		if !a.hasRoom(n, t) || a.near(n, t) != near {
+		if !a.hasFreeProcess(n, t) || a.near(n, t) != near {
 			continue
 		}
 		processes := a.places[n].processes
-		if i := processes.leastWithout(a, t); at < 0 || a.compareRoom(processes[i], best[at]) < 0 {
+		if i := processes.leastWithout(a, t); at < 0 || a.compareMemberLoad(processes[i], best[at]) < 0 {
 			best, at = processes, i
 		}
 	}

@@ -18,10 +18,10 @@ func (l *loop[S]) load() error {
 	l.pending = pending{}
 	l.uncommitted = uncommitted{}
 	l.uncommitted.subjects, _ = any(l.shard).(Subjects)
-	if l.asleep {
+	if l.standby {
 		l.highWatermark.Store(0) // the log may have been cut back
 	}
-	l.asleep = l.ofSource()
+	l.standby = l.ofSource()
 	if !l.failed.Load() {
 		l.noteLoad(nil)
 	}

@@ -35,11 +35,11 @@ type loop[S Shard] struct {
 	loaded        atomic.Bool
 	// failed tells that the last load failed. It is tried again.
 	failed atomic.Bool
-	// sleeper is nil unless the shard is asleep.
-	sleeper atomic.Pointer[Sleeper]
+	// standbyStatus is nil unless the shard is a standby.
+	standbyStatus atomic.Pointer[Sleeper]
 
 	// What follows belongs to the goroutine.
-	asleep  bool
+	standby bool
 	shard   S
 	timers  *timers
 	end     int64
@@ -57,7 +57,7 @@ type loop[S Shard] struct {
 type call[S Shard] struct {
 	handle Handler[S]
 	reply  chan outcome
-	// reads tells that a shard which is asleep may run it.
+	// reads tells that a standby shard may run it.
 	reads bool
 
 	// mu is held while the handler runs.
@@ -376,7 +376,7 @@ func (l *loop[S]) handle(queue []*call[S]) error {
 			continue
 		}
 		if err := l.apply(r, t); err != nil {
-			l.answer(t, err)
+			l.rejectNow(t, err)
 			failCalls(queue[i+1:], l.errLoading())
 			return err
 		}
@@ -404,7 +404,7 @@ func (l *loop[S]) apply(r Result, from Ticket) error {
 		l.timers.set(t.Key, t.At)
 	}
 	if err := r.Refused; err != nil {
-		l.answer(from, err)
+		l.rejectNow(from, err)
 		return nil
 	}
 	size, largest := recordsSize(r.Records)
@@ -415,12 +415,12 @@ func (l *loop[S]) apply(r Result, from Ticket) error {
 			return err
 		}
 		// Nothing was replayed: the caller alone is refused, the state stands.
-		l.refuse(r, from, err)
+		l.reject(r, from, err)
 		return nil
 	}
 	if r.Refusable && (r.Marker != nil || len(r.Records) > 0) {
 		if err := l.log.Writable(); err != nil {
-			l.answer(from, err)
+			l.rejectNow(from, err)
 			return nil
 		}
 	}
@@ -431,7 +431,7 @@ func (l *loop[S]) apply(r Result, from Ticket) error {
 			}
 		}
 		if err := r.Check(); err != nil {
-			l.refuse(r, from, err)
+			l.reject(r, from, err)
 			return nil
 		}
 	}
@@ -445,7 +445,7 @@ func (l *loop[S]) apply(r Result, from Ticket) error {
 	return nil
 }
 
-func (l *loop[S]) refuse(r Result, from Ticket, err error) {
+func (l *loop[S]) reject(r Result, from Ticket, err error) {
 	l.park(Reply{Ticket: from, Err: err}, false)
 	for _, reply := range r.Replies {
 		if reply.Ticket != from {
@@ -454,9 +454,8 @@ func (l *loop[S]) refuse(r Result, from Ticket, err error) {
 	}
 }
 
-// answer refuses one caller at once: what was written before may be long in
-// becoming committed.
-func (l *loop[S]) answer(from Ticket, err error) {
+// rejectNow rejects one caller at once, because the records that were written earlier may take long to be committed.
+func (l *loop[S]) rejectNow(from Ticket, err error) {
 	if to, ok := l.waiting[from]; ok {
 		delete(l.waiting, from)
 		to <- outcome{err: err}

@@ -148,13 +148,12 @@ func (r *Runtime[S]) Counts() Counts {
 // handler's Result or a later Result carries the reply to the ticket.
 type Handler[S Shard] func(s S, now time.Time, t Ticket) Result
 
-// Call runs a handler on a partition's shard and returns the response for the
-// handler's ticket. If the context ends first, Call returns the context's error, and
-// the records that the handler wrote stay written.
+// Call runs a handler on a partition's shard and returns the response for the handler's ticket. If the context ends first,
+// Call returns the context's error, and the records that the handler wrote stay written.
 //
 // Errors: NOT_COORDINATOR (this broker is not or no longer the leader, or the log cannot be read),
-// COORDINATOR_LOAD_IN_PROGRESS (also while the shard is asleep), MESSAGE_TOO_LARGE, the error that
-// Append returned, or an error that the handler put into its reply.
+// COORDINATOR_LOAD_IN_PROGRESS (also while the shard is a standby), MESSAGE_TOO_LARGE, the error that Append returned, or an
+// error that the handler put into its reply.
 func (r *Runtime[S]) Call(ctx context.Context, partition int32, h Handler[S]) (any, error) {
 	return r.call(ctx, partition, h, false)
 }

@@ -7,16 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// CopiedLog is a PartitionLog that may be a copy of another cluster's log. While the log is a copy,
-// its shard is asleep: the shard replays incoming records and serves read requests, but sets no
-// timer, writes nothing and has no effect.
+// CopiedLog is a PartitionLog that may be a copy of another cluster's log. While the log is a copy, its shard is a standby:
+// the shard replays incoming records and serves read requests, but sets no timer, writes nothing and has no effect.
 type CopiedLog interface {
 	// OfSource says whether the log is such a copy. Once false, it stays so. The listeners of
 	// OnHighWatermark are called then. A copy that was cut back grows again only in a new leader epoch.
 	OfSource() bool
 }
 
-// Read is Call for a handler that changes nothing. A shard that is asleep runs it, too.
+// Read is Call for a handler that changes nothing. A standby shard runs it, too.
 func Read[S Shard](ctx context.Context, c Caller[S], partition int32, h Handler[S]) (any, error) {
 	if r, ok := c.(*Runtime[S]); ok {
 		return r.call(ctx, partition, h, true)
@@ -24,7 +23,7 @@ func Read[S Shard](ctx context.Context, c Caller[S], partition int32, h Handler[
 	return c.Call(ctx, partition, h)
 }
 
-// Sleeper is how far a shard has come that is asleep.
+// Sleeper is the progress of a standby shard.
 type Sleeper struct {
 	// Replayed is the offset after the last record that it has.
 	Replayed int64
@@ -32,13 +31,13 @@ type Sleeper struct {
 	Err error
 }
 
-// Sleepers lists the shards that are asleep, by partition.
+// Sleepers lists the standby shards, by partition.
 func (r *Runtime[S]) Sleepers() map[int32]Sleeper {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := map[int32]Sleeper{}
 	for p, l := range r.shards {
-		if s := l.sleeper.Load(); s != nil {
+		if s := l.standbyStatus.Load(); s != nil {
 			out[p] = *s
 		}
 	}
@@ -50,12 +49,12 @@ func (l *loop[S]) ofSource() bool {
 	return ok && c.OfSource()
 }
 
-// noteLoad tells Sleepers how a load stands.
+// noteLoad publishes the progress of a load for Sleepers.
 func (l *loop[S]) noteLoad(err error) {
-	if l.asleep {
-		l.sleeper.Store(&Sleeper{Err: err})
+	if l.standby {
+		l.standbyStatus.Store(&Sleeper{Err: err})
 	} else {
-		l.sleeper.Store(nil)
+		l.standbyStatus.Store(nil)
 	}
 }
 
@@ -63,28 +62,28 @@ var errLogChanged = errors.New("the log was cut back, or begins anew")
 
 // sleep replays the log until it is ours or the shard stops. After an error the shard has to be loaded again.
 func (l *loop[S]) sleep() error {
-	for l.asleep {
+	for l.standby {
 		queue, stopped := l.take()
 		if stopped {
 			failCalls(queue, l.errNotCoordinator())
 			return nil
 		}
 		// In this order: who has seen the switch is not turned away, and the log's end is its last.
-		l.asleep = l.ofSource()
+		l.standby = l.ofSource()
 		if err := l.catchUp(); err != nil {
 			failCalls(queue, l.errLoading())
 			return err
 		}
-		if !l.asleep {
-			l.sleeper.Store(nil)
+		if !l.standby {
+			l.standbyStatus.Store(nil)
 			l.mu.Lock()
 			l.queue = append(queue, l.queue...)
 			l.mu.Unlock()
 			return nil
 		}
-		l.sleeper.Store(&Sleeper{Replayed: l.next})
+		l.standbyStatus.Store(&Sleeper{Replayed: l.next})
 		for _, c := range queue {
-			l.handleAsleep(c)
+			l.handleStandby(c)
 		}
 		l.release()
 		<-l.wake
@@ -107,7 +106,7 @@ func (l *loop[S]) catchUp() error {
 	return err
 }
 
-func (l *loop[S]) handleAsleep(c *call[S]) {
+func (l *loop[S]) handleStandby(c *call[S]) {
 	if !c.reads {
 		c.reply <- outcome{err: l.errLoading()}
 		return
@@ -120,5 +119,5 @@ func (l *loop[S]) handleAsleep(c *call[S]) {
 			l.park(reply, false)
 		}
 	}
-	l.answer(t, kerr.CoordinatorLoadInProgress) // unless it has its reply
+	l.rejectNow(t, kerr.CoordinatorLoadInProgress) // unless it has its reply
 }

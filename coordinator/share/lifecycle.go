@@ -41,7 +41,7 @@ func (s *Shard) Create(now time.Time, t runtime.Ticket, k Key, start int64) runt
 // way removes the state. The epoch stays, because the leader's copy is still valid.
 func (s *Shard) claim(t runtime.Ticket, k Key) runtime.Result {
 	s.claims[k]++
-	return answered(t, nil)
+	return responseResult(t, nil)
 }
 
 // Reset replaces the state that has the given epoch, which is 0 for a state that does not exist. It
@@ -49,7 +49,7 @@ func (s *Shard) claim(t runtime.Ticket, k Key) runtime.Result {
 func (s *Shard) Reset(now time.Time, t runtime.Ticket, k Key, stateEpoch int32, start int64) runtime.Result {
 	old := s.states[k]
 	if old == nil && stateEpoch != 0 || old != nil && old.stateEpoch != stateEpoch {
-		return refused(t, kerr.FencedStateEpoch)
+		return errorResult(t, kerr.FencedStateEpoch)
 	}
 	return s.replace(now, t, k, s.nextEpoch(now, old), start)
 }
@@ -60,7 +60,7 @@ func (s *Shard) Reset(now time.Time, t runtime.Ticket, k Key, stateEpoch int32, 
 func (s *Shard) Initialize(now time.Time, t runtime.Ticket, k Key, stateEpoch int32, start int64) runtime.Result {
 	switch old := s.states[k]; {
 	case stateEpoch < 0 && k.Partition >= 0:
-		return refused(t, invalid(negativeStateEpoch))
+		return errorResult(t, invalid(negativeStateEpoch))
 	case old == nil || old.stateEpoch < stateEpoch:
 		return s.replace(now, t, k, stateEpoch, start)
 	case old.stateEpoch == stateEpoch:
@@ -69,17 +69,17 @@ func (s *Shard) Initialize(now time.Time, t runtime.Ticket, k Key, stateEpoch in
 		// A reset by an earlier release, during a rolling upgrade. COMPAT(0.3)
 		return s.replace(now, t, k, s.nextEpoch(now, old), start)
 	}
-	return refused(t, kerr.FencedStateEpoch)
+	return errorResult(t, kerr.FencedStateEpoch)
 }
 
 // replace writes a state in which no record has been delivered.
 func (s *Shard) replace(now time.Time, t runtime.Ticket, k Key, stateEpoch int32, start int64) runtime.Result {
 	if k.Partition < 0 {
-		return refused(t, invalid(negativePartition))
+		return errorResult(t, invalid(negativePartition))
 	}
 	img := s.image()
 	if err := existsIn(img, k); err != nil {
-		return refused(t, err)
+		return errorResult(t, err)
 	}
 	next := &state{stateEpoch: stateEpoch, start: start, complete: unknown, created: now.UnixMilli(), written: now.UnixMilli()}
 	if start != unknown {
@@ -93,18 +93,18 @@ func (s *Shard) replace(now time.Time, t runtime.Ticket, k Key, stateEpoch int32
 		_, leaderEpoch := img.TopicByID(k.Topic).LeaderOf(k.Partition)
 		next.leaderEpoch, next.anchored = max(next.leaderEpoch, leaderEpoch), true
 	}
-	return answered(t, nil, snapshotRecords(k, next)...)
+	return responseResult(t, nil, snapshotRecords(k, next)...)
 }
 
 // Delete deletes the state of a share partition, if there is one.
 func (s *Shard) Delete(_ time.Time, t runtime.Ticket, k Key) runtime.Result {
 	if k.Partition < 0 {
-		return refused(t, invalid(negativePartition))
+		return errorResult(t, invalid(negativePartition))
 	}
 	if s.states[k] == nil {
-		return answered(t, nil)
+		return responseResult(t, nil)
 	}
-	return answered(t, nil, tombstone(k))
+	return responseResult(t, nil, tombstone(k))
 }
 
 // Version is the condition of a deletion. It changes when the state is created, reset or claimed by
@@ -125,7 +125,7 @@ func (s *Shard) version(k Key) Version {
 // FENCED_STATE_EPOCH if the state has another version, so a late request changes nothing.
 func (s *Shard) DeleteVersion(now time.Time, t runtime.Ticket, k Key, v Version) runtime.Result {
 	if s.states[k] != nil && s.version(k) != v {
-		return refused(t, kerr.FencedStateEpoch)
+		return errorResult(t, kerr.FencedStateEpoch)
 	}
 	return s.Delete(now, t, k)
 }

@@ -29,7 +29,7 @@ func (s *Shard) Load(now time.Time, t runtime.Ticket, k Key, leaderEpoch int32, 
 		return s.Read(now, t, k, leaderEpoch)
 	}
 	if st.leaderEpoch != ends.LeaderEpoch {
-		return refused(t, kerr.FencedStateEpoch)
+		return errorResult(t, kerr.FencedStateEpoch)
 	}
 	end := ends.LogEnd
 	if st.anchored {
@@ -40,7 +40,7 @@ func (s *Shard) Load(now time.Time, t runtime.Ticket, k Key, leaderEpoch int32, 
 		return s.Read(now, t, k, leaderEpoch)
 	}
 	next.leaderEpoch, next.anchored = leaderEpoch, true
-	return answered(t, &State{StateEpoch: next.stateEpoch, Start: next.start, Batches: next.batches}, snapshotRecords(k, next)...)
+	return responseResult(t, &State{StateEpoch: next.stateEpoch, Start: next.start, Batches: next.batches}, snapshotRecords(k, next)...)
 }
 
 // Lower lowers states as [Shard.Load] does, but to ends that the caller knows. A cluster link needs
@@ -59,7 +59,7 @@ func (s *Shard) Lower(now time.Time, t runtime.Ticket, endOf func(Key) (end int6
 			changed++
 		}
 	}
-	r := answered(t, changed, records...)
+	r := responseResult(t, changed, records...)
 	r.Divisible = true
 	return r
 }

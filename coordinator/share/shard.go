@@ -107,11 +107,11 @@ func existsIn(img *metadata.Image, k Key) error {
 	return nil
 }
 
-func refused(t runtime.Ticket, err error) runtime.Result {
+func errorResult(t runtime.Ticket, err error) runtime.Result {
 	return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Err: err}}}
 }
 
-func answered(t runtime.Ticket, response any, records ...runtime.Record) runtime.Result {
+func responseResult(t runtime.Ticket, response any, records ...runtime.Record) runtime.Result {
 	return runtime.Result{Refusable: true, Records: records, Replies: []runtime.Reply{{Ticket: t, Response: response}}}
 }
 
@@ -121,22 +121,22 @@ func (s *Shard) Read(now time.Time, t runtime.Ticket, k Key, leaderEpoch int32) 
 	st := s.states[k]
 	switch {
 	case k.Partition < 0:
-		return refused(t, invalid(negativePartition))
+		return errorResult(t, invalid(negativePartition))
 	case leaderEpoch < 0:
-		return refused(t, invalid(negativeLeaderEpoch))
+		return errorResult(t, invalid(negativeLeaderEpoch))
 	case st == nil:
-		return refused(t, invalid(readUninitialized))
+		return errorResult(t, invalid(readUninitialized))
 	case st.leaderEpoch > leaderEpoch:
-		return refused(t, kerr.FencedLeaderEpoch)
+		return errorResult(t, kerr.FencedLeaderEpoch)
 	}
 	if err := s.exists(k); err != nil {
-		return refused(t, err)
+		return errorResult(t, err)
 	}
 	response := &State{StateEpoch: st.stateEpoch, Start: st.start, Batches: st.batches}
 	if st.leaderEpoch == leaderEpoch {
-		return answered(t, response)
+		return responseResult(t, response)
 	}
-	return answered(t, response, s.record(now, k, st, &Update{LeaderEpoch: leaderEpoch, Start: st.start, Complete: st.complete})...)
+	return responseResult(t, response, s.record(now, k, st, &Update{LeaderEpoch: leaderEpoch, Start: st.start, Complete: st.complete})...)
 }
 
 // Write takes over what a leader says has changed.
@@ -144,25 +144,25 @@ func (s *Shard) Write(now time.Time, t runtime.Ticket, k Key, u *Update) runtime
 	st := s.states[k]
 	switch {
 	case k.Partition < 0:
-		return refused(t, invalid(negativePartition))
+		return errorResult(t, invalid(negativePartition))
 	case u.LeaderEpoch < 0:
-		return refused(t, invalid(negativeLeaderEpoch))
+		return errorResult(t, invalid(negativeLeaderEpoch))
 	case u.StateEpoch < 0:
-		return refused(t, invalid(negativeStateEpoch))
+		return errorResult(t, invalid(negativeStateEpoch))
 	case st == nil:
-		return refused(t, invalid(writeUninitialized))
+		return errorResult(t, invalid(writeUninitialized))
 	case st.leaderEpoch > u.LeaderEpoch:
-		return refused(t, kerr.FencedLeaderEpoch)
+		return errorResult(t, kerr.FencedLeaderEpoch)
 	case st.stateEpoch != u.StateEpoch, st.anchored && st.leaderEpoch < u.LeaderEpoch:
 		// The leader has not read this state: the state was replaced, or this log lost its end.
-		return refused(t, kerr.FencedStateEpoch)
+		return errorResult(t, kerr.FencedStateEpoch)
 	case !disjoint(u.Batches):
-		return refused(t, invalid("The state batches overlap."))
+		return errorResult(t, invalid("The state batches overlap."))
 	}
 	if err := s.exists(k); err != nil {
-		return refused(t, err)
+		return errorResult(t, err)
 	}
-	return answered(t, nil, s.record(now, k, st, u)...)
+	return responseResult(t, nil, s.record(now, k, st, u)...)
 }
 
 // record returns the records for an update: a snapshot when it is time for one. Start offset and
@@ -191,21 +191,21 @@ func (s *Shard) record(now time.Time, k Key, st *state, u *Update) []runtime.Rec
 // ReadSummary responds with a [Summary].
 func (s *Shard) ReadSummary(_ time.Time, t runtime.Ticket, k Key) runtime.Result {
 	if k.Partition < 0 {
-		return refused(t, invalid(negativePartition))
+		return errorResult(t, invalid(negativePartition))
 	}
 	if err := s.exists(k); err != nil {
-		return refused(t, err)
+		return errorResult(t, err)
 	}
 	st := s.states[k]
 	if st == nil {
-		return answered(t, &Summary{Start: unknown, StateEpoch: 0})
+		return responseResult(t, &Summary{Start: unknown, StateEpoch: 0})
 	}
-	return answered(t, &Summary{StateEpoch: st.stateEpoch, LeaderEpoch: st.leaderEpoch, Start: st.start, Complete: st.complete, Claim: s.version(k).Claim})
+	return responseResult(t, &Summary{StateEpoch: st.stateEpoch, LeaderEpoch: st.leaderEpoch, Start: st.start, Complete: st.complete, Claim: s.version(k).Claim})
 }
 
 // ForgetTopics drops what there is of deleted topics.
 func (s *Shard) ForgetTopics(_ time.Time, t runtime.Ticket, deleted map[metadata.ID]bool) runtime.Result {
-	r := answered(t, nil)
+	r := responseResult(t, nil)
 	r.Divisible = true
 	for _, k := range s.sortedKeys() {
 		if deleted[k.Topic] {
@@ -217,7 +217,7 @@ func (s *Shard) ForgetTopics(_ time.Time, t runtime.Ticket, deleted map[metadata
 
 // Count responds with the number of share partitions, as an int.
 func (s *Shard) Count(_ time.Time, t runtime.Ticket) runtime.Result {
-	return answered(t, len(s.states))
+	return responseResult(t, len(s.states))
 }
 
 // Replay applies a record; see runtime.Shard.

@@ -13,11 +13,11 @@ import (
 // ask sends a request to the broker that coordinates a share partition.
 func ask[R kmsg.Response](ctx context.Context, p *Persister, leader int32, req kmsg.Request) (R, error) {
 	var none R
-	answer, err := p.o.Peers.Request(ctx, leader, req)
+	response, err := p.o.Peers.Request(ctx, leader, req)
 	if err != nil {
 		return none, fmt.Errorf("%w: broker %d: %w", kerr.NetworkException, leader, err)
 	}
-	resp, ok := answer.(R)
+	resp, ok := response.(R)
 	if !ok {
 		return none, kerr.NetworkException
 	}

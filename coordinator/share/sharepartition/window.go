@@ -143,9 +143,8 @@ func (w *Window) Complete() int32 {
 	return int32(n)
 }
 
-// Next is the offset from which records are to be read for the next member, and whether there
-// is room for any.
-func (w *Window) Next(l Limits) (offset int64, room bool) {
+// Next returns the offset from which to read records for the next member, and whether the window has capacity for any.
+func (w *Window) Next(l Limits) (offset int64, hasCapacity bool) {
 	for i := range w.runs {
 		if w.runs[i].free() {
 			return w.runs[i].first, true
@@ -188,7 +187,7 @@ func (w *Window) Truncate(logStart int64) {
 	if logStart <= w.start {
 		return
 	}
-	w.cut(logStart)
+	w.splitAt(logStart)
 	n := 0
 	for n < len(w.runs) && w.runs[n].last < logStart {
 		n++
@@ -198,8 +197,8 @@ func (w *Window) Truncate(logStart int64) {
 	w.advance()
 }
 
-// cut makes a run begin at an offset, if it is in the window.
-func (w *Window) cut(at int64) {
+// splitAt makes a run begin at an offset, if the offset is in the window.
+func (w *Window) splitAt(at int64) {
 	i, ok := w.find(at)
 	if !ok || w.runs[i].first == at {
 		return
@@ -230,8 +229,8 @@ func (w *Window) each(first, last int64, do func(*run)) {
 	if first > last || first >= w.end {
 		return
 	}
-	w.cut(first)
-	w.cut(last + 1)
+	w.splitAt(first)
+	w.splitAt(last + 1)
 	i, _ := w.find(first)
 	for ; i < len(w.runs) && w.runs[i].first <= last; i++ {
 		do(&w.runs[i])

@@ -340,11 +340,11 @@ func (w *Writer) produce(ctx context.Context, topic string, partition int32, bat
 		return now == leader
 	})
 	defer stop()
-	answer, err := w.o.Peers.Request(ctx, leader, req)
+	response, err := w.o.Peers.Request(ctx, leader, req)
 	if err != nil {
 		return err
 	}
-	resp, ok := answer.(*kmsg.ProduceResponse)
+	resp, ok := response.(*kmsg.ProduceResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return kerr.NetworkException
 	}

@@ -58,7 +58,7 @@ func (m *Manager) fetch(ctx context.Context, group string, parts []PartitionID, 
 	f.MinBytes = min(f.MinBytes, f.MaxBytes) // an answer that is full is enough
 	timer := time.NewTimer(f.MaxWait)
 	defer timer.Stop()
-	s := newSleeper()
+	s := newFetchWaiter()
 	defer s.close()
 	for last := f.MaxWait <= 0; ; {
 		wasMissed, _ := s.cold.Missed()
@@ -93,7 +93,7 @@ func (m *Manager) fetch(ctx context.Context, group string, parts []PartitionID, 
 // wait is over, so that nobody asks without pause.
 //
 // Acquired records cannot wait. So a pass that has none yet ends at a partition whose missed records are pending, unless it is the last.
-func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch, last bool) (out []Fetched, done bool) {
+func (m *Manager) pass(s *fetchWaiter, group string, parts []PartitionID, f Fetch, last bool) (out []Fetched, done bool) {
 	s.cold.BeginPass()
 	bytes := f.MaxBytes
 	for i, id := range parts {
@@ -138,7 +138,7 @@ func (m *Manager) pass(s *sleeper, group string, parts []PartitionID, f Fetch, l
 
 // enough tells whether there are as many bytes as the member waits for. What has no room in the
 // answer counts, too, and it counts as enough where later segments have more.
-func (m *Manager) enough(s *sleeper, group string, parts []PartitionID, f *Fetch) bool {
+func (m *Manager) enough(s *fetchWaiter, group string, parts []PartitionID, f *Fetch) bool {
 	s.cold.BeginPass()
 	n := 0
 	for _, id := range parts {
@@ -167,8 +167,8 @@ func (p *partition) ready(most int, cold *replication.ColdWait) (there int, more
 		return 0, false
 	}
 	settings := p.m.o.Settings(p.key.Group)
-	from, room := p.window.Next(settings.Limits)
-	if !room {
+	from, hasCapacity := p.window.Next(settings.Limits)
+	if !hasCapacity {
 		return 0, false
 	}
 	read, err := p.readLog(p.readOptions(from, most, settings.ReadCommitted), cold, most)
@@ -179,9 +179,9 @@ func (p *partition) ready(most int, cold *replication.ColdWait) (there int, more
 	return int(read.Slice.There), read.Slice.More
 }
 
-// readLog reads for a request whose response has room for so many more bytes. The caller holds mu.
-func (p *partition) readLog(o replication.ReadOptions, cold *replication.ColdWait, room int) (replication.ReadResult, error) {
-	o.OnlyLoaded, o.ColdTurn = !cold.MayLoad(room), p.ask.Turn(o.Offset)
+// readLog reads for a request whose response can take bytesLeft more bytes. The caller holds mu.
+func (p *partition) readLog(o replication.ReadOptions, cold *replication.ColdWait, bytesLeft int) (replication.ReadResult, error) {
+	o.OnlyLoaded, o.ColdTurn = !cold.MayLoad(bytesLeft), p.ask.Turn(o.Offset)
 	read, err := p.log.Read(o)
 	if err != nil && !cold.Add(p.log, o.Offset, &p.ask, err) {
 		p.ask = replication.ColdAsk{} // the next load is a retry, and no fetch waits for it
@@ -202,7 +202,7 @@ func (p *partition) readOptions(from int64, most int, committed bool) replicatio
 
 // fetch hands records of the partition to a member, if there are any. Unless first is set, a
 // batch that is larger than most bytes is left for another time. The error may be replication.Pending.
-func (p *partition) fetch(d sharepartition.Demand, most int, first bool, cold *replication.ColdWait, responseRoom int) (Fetched, error) {
+func (p *partition) fetch(d sharepartition.Demand, most int, first bool, cold *replication.ColdWait, responseBytesLeft int) (Fetched, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := cmp.Or(p.over(), p.loadErr); err != nil {
@@ -219,13 +219,13 @@ func (p *partition) fetch(d sharepartition.Demand, most int, first bool, cold *r
 	}()
 	settings := p.m.o.Settings(p.key.Group)
 	for {
-		from, room := p.window.Next(settings.Limits)
-		if !room {
+		from, hasCapacity := p.window.Next(settings.Limits)
+		if !hasCapacity {
 			return Fetched{}, nil
 		}
 		o := p.readOptions(from, most, settings.ReadCommitted)
 		o.MinOneBatch = first
-		read, err := p.readLog(o, cold, responseRoom)
+		read, err := p.readLog(o, cold, responseBytesLeft)
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			if from >= read.LogStartOffset {
 				return Fetched{}, nil // an administrator has chosen an offset beyond the log's end
@@ -269,8 +269,8 @@ func (p *partition) acquire(read *replication.ReadResult, from int64, d sharepar
 	}
 	if len(got.Deliveries) == 0 {
 		records.Release()
-		next, room := p.window.Next(s.Limits)
-		return Fetched{}, room && next > from, nil
+		next, hasCapacity := p.window.Next(s.Limits)
+		return Fetched{}, hasCapacity && next > from, nil
 	}
 	trim(&records, batches, got.Deliveries)
 	got.Records = records

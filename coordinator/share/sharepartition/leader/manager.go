@@ -62,7 +62,7 @@ type Manager struct {
 	o      Options
 	ctx    context.Context
 	cancel context.CancelFunc
-	// work is the goroutines that load, write and bury.
+	// work has the goroutines that load state, write state, and write to dead-letter topics.
 	work sync.WaitGroup
 
 	mu     sync.Mutex

@@ -49,19 +49,19 @@ type partition struct {
 	savedProgress int64
 	// writing is set while a goroutine writes to the share coordinator.
 	writing bool
-	// burying counts the letters that keep the partition loaded; see keepLoaded.
-	burying int
-	waiting []waitingAck
+	// pendingDeadLetters counts the writes to the dead-letter topic that keep the partition loaded; see keepLoaded.
+	pendingDeadLetters int
+	waiting            []waitingAck
 	// alarm goes off when the first lock runs out.
 	alarm *time.Timer
 	// ask has the records in the bucket that the group has asked for and not got.
 	ask replication.ColdAsk
 
-	// wakeMu guards sleepers. It is a leaf: the high watermark's listener is called under the
-	// lock of the log's partition.
-	wakeMu   sync.Mutex
-	sleepers map[*sleeper]struct{}
-	unlisten func()
+	// wakeMu guards fetchWaiters. It is a leaf: the high watermark's listener is called under the lock of the log's
+	// partition.
+	wakeMu       sync.Mutex
+	fetchWaiters map[*fetchWaiter]struct{}
+	unlisten     func()
 }
 
 // waitingAck is an acknowledgement that is not written yet.
@@ -71,7 +71,7 @@ type waitingAck struct {
 }
 
 func newPartition(m *Manager, k share.Key, log *replication.Partition, epoch int32) *partition {
-	p := &partition{m: m, key: k, log: log, sleepers: map[*sleeper]struct{}{}}
+	p := &partition{m: m, key: k, log: log, fetchWaiters: map[*fetchWaiter]struct{}{}}
 	p.epoch.Store(epoch)
 	return p
 }
@@ -93,7 +93,7 @@ func (p *partition) end(why error) {
 		if p.alarm != nil {
 			p.alarm.Stop()
 		}
-		p.answer(^uint64(0), why)
+		p.completeWaiting(^uint64(0), why)
 	}()
 }
 
@@ -143,7 +143,7 @@ func (p *partition) load() {
 // dropIfIdle drops a loaded partition that has nothing to write, if its group has no session here.
 func (p *partition) dropIfIdle() {
 	p.mu.Lock()
-	idle := !p.writing && p.burying == 0 && p.window != nil
+	idle := !p.writing && p.pendingDeadLetters == 0 && p.window != nil
 	p.mu.Unlock()
 	if idle {
 		p.m.dropUnused(p)
@@ -217,7 +217,7 @@ func (p *partition) read() error {
 		p.savedProgress = sharepartition.Unknown
 	}
 	p.save()
-	p.bury()
+	p.writeDeadLetters()
 	p.wake()
 	return nil
 }
@@ -323,15 +323,15 @@ func (p *partition) written(u *share.Update, change uint64, err error) bool {
 	if err == nil {
 		p.savedProgress = u.Start + int64(u.Complete)
 		p.window.Saved(change)
-		p.answer(change, nil)
-		p.bury()
+		p.completeWaiting(change, nil)
+		p.writeDeadLetters()
 		p.mu.Unlock()
 		p.wake()
 		return true
 	}
 	err = clientError(err)
 	p.window.Failed(p.m.o.Now(), change, p.m.o.Settings(p.key.Group).Limits)
-	p.answer(change, err)
+	p.completeWaiting(change, err)
 	p.arm()
 	p.mu.Unlock()
 	if replaced(err) {
@@ -358,8 +358,8 @@ func clientError(err error) error {
 	return err
 }
 
-// answer tells those who wait for changes up to one. The caller holds mu.
-func (p *partition) answer(change uint64, err error) {
+// completeWaiting sends err to the callers that wait for this change or an earlier one. The caller holds mu.
+func (p *partition) completeWaiting(change uint64, err error) {
 	left := p.waiting[:0]
 	for _, w := range p.waiting {
 		if w.change <= change {
@@ -403,8 +403,8 @@ func (p *partition) expire() {
 	p.arm()
 }
 
-// bury has records written to the dead-letter topic that wait for it. The caller holds mu.
-func (p *partition) bury() {
+// writeDeadLetters starts to write the records that wait for the dead-letter topic. The caller holds mu.
+func (p *partition) writeDeadLetters() {
 	for _, l := range p.window.TakeLetters() {
 		done := p.keepLoaded()
 		p.m.start(func() {
@@ -445,10 +445,10 @@ func (p *partition) writeLetter(l sharepartition.Letter) bool {
 // keepLoaded lets a partition without sessions save that a letter was written. Otherwise the next load would write the letter again. A
 // letter may wait for the bucket without a limit, so the time is bounded; see Manager.dropUnused. The caller holds mu, but not for done.
 func (p *partition) keepLoaded() (done func()) {
-	p.burying++
+	p.pendingDeadLetters++
 	end := func() {
 		p.mu.Lock()
-		p.burying--
+		p.pendingDeadLetters--
 		p.mu.Unlock()
 		p.dropIfIdle()
 	}

@@ -142,13 +142,13 @@ func (s *Session) next() {
 	s.epoch++
 }
 
-// served puts the partitions that a member got records of behind its others. The first one may
-// fill an answer, so that each has to be first in its turn.
-func (m *Manager) served(s *Session, answer []Fetched) {
-	had := make(map[PartitionID]bool, len(answer))
-	for i := range answer {
-		if len(answer[i].Deliveries) > 0 {
-			had[answer[i].Partition] = true
+// served moves the partitions from which a member got records behind its other partitions. The first partition may fill a
+// response, so each partition has to be first in turn.
+func (m *Manager) served(s *Session, fetched []Fetched) {
+	had := make(map[PartitionID]bool, len(fetched))
+	for i := range fetched {
+		if len(fetched[i].Deliveries) > 0 {
+			had[fetched[i].Partition] = true
 		}
 	}
 	if len(had) == 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// sleeper is a member's fetch that waits for something to change.
-type sleeper struct {
+// fetchWaiter is a member's fetch that waits for a change.
+type fetchWaiter struct {
 	woken chan struct{} // capacity 1
 	parts map[*partition]struct{}
 	// loadErrs has the partitions whose last load failed.
@@ -17,27 +17,27 @@ type sleeper struct {
 	cold     replication.ColdWait
 }
 
-func newSleeper() *sleeper {
-	return &sleeper{woken: make(chan struct{}, 1), parts: map[*partition]struct{}{}}
+func newFetchWaiter() *fetchWaiter {
+	return &fetchWaiter{woken: make(chan struct{}, 1), parts: map[*partition]struct{}{}}
 }
 
-// watch has the sleeper woken by changes of a partition from now on.
-func (s *sleeper) watch(p *partition) {
+// watch makes changes of a partition wake the waiter from now on.
+func (s *fetchWaiter) watch(p *partition) {
 	if _, does := s.parts[p]; does {
 		return
 	}
 	s.parts[p] = struct{}{}
 	p.wakeMu.Lock()
-	p.sleepers[s] = struct{}{}
+	p.fetchWaiters[s] = struct{}{}
 	p.wakeMu.Unlock()
 	if p.over() != nil {
-		p.wake() // it ended before the sleeper was there to hear of it
+		p.wake() // it ended before the waiter could be notified
 	}
 }
 
 // lastLoadError returns what a fetch reports for a partition that gave it err. While the partition is
 // loaded again, that is the error of the failed load before, or errLoading if there was none.
-func (s *sleeper) lastLoadError(id PartitionID, err error) error {
+func (s *fetchWaiter) lastLoadError(id PartitionID, err error) error {
 	if _, failed := errors.AsType[loadError](err); failed {
 		if s.loadErrs == nil {
 			s.loadErrs = map[PartitionID]error{}
@@ -55,11 +55,11 @@ func (s *sleeper) lastLoadError(id PartitionID, err error) error {
 	return errLoading
 }
 
-func (s *sleeper) close() {
+func (s *fetchWaiter) close() {
 	s.cold.End()
 	for p := range s.parts {
 		p.wakeMu.Lock()
-		delete(p.sleepers, s)
+		delete(p.fetchWaiters, s)
 		p.wakeMu.Unlock()
 	}
 }
@@ -68,7 +68,7 @@ func (s *sleeper) close() {
 func (p *partition) wake() {
 	p.wakeMu.Lock()
 	defer p.wakeMu.Unlock()
-	for s := range p.sleepers {
+	for s := range p.fetchWaiters {
 		select {
 		case s.woken <- struct{}{}:
 		default:
@@ -77,7 +77,7 @@ func (p *partition) wake() {
 }
 
 // sleep returns whether something changed before the deadline or the end of a context.
-func (s *sleeper) sleep(ctx, draining context.Context, deadline <-chan time.Time) bool {
+func (s *fetchWaiter) sleep(ctx, draining context.Context, deadline <-chan time.Time) bool {
 	select {
 	case <-s.woken:
 		return true

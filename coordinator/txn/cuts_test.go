@@ -22,7 +22,7 @@ import (
 // partitions and the order of a repair's steps are modelled after package reconcile. It checks that
 //
 //   - no record is committed unless its producer asked to commit that very transaction;
-//   - after a loss, every new coordinator that has producers surveys the partitions, until one survey is complete;
+//   - after a loss, every new coordinator that has producers checks the partitions, until one recovery check is complete;
 //   - InitProducerId never returns a producer id and epoch that a producer has had;
 //   - a commit that the coordinator decides includes all partitions in which the transaction is open;
 //   - in the end nothing is open, and a new producer commits in all partitions;
@@ -102,9 +102,9 @@ type cuts struct {
 	job     *SendMarkers
 	got     []Receipt
 	nextID  int64
-	unsound bool // the coordinator's log lost records, and no complete survey has followed
-	exposed bool // the shard has producers from before a recovering election, and no complete survey has followed
-	// timer is timerHeld or timerSurvey while the shard waits for one of them.
+	unsound bool // the coordinator's log lost records, and no complete recovery check has followed
+	exposed bool // the shard has producers from before a recovering election, and no complete recovery check has followed
+	// timer is timerHeld or timerRecoveryCheck while the shard waits for one of them.
 	timer string
 	// recoveryEpoch is the epoch of the last coordinator that was elected without proof of a complete log.
 	recoveryEpoch int32
@@ -363,7 +363,7 @@ func (c *cuts) apply(r runtime.Result) any {
 		}
 	}
 	for _, t := range r.Timers {
-		if t.Key == timerHeld || t.Key == timerSurvey {
+		if t.Key == timerHeld || t.Key == timerRecoveryCheck {
 			c.timer = t.Key
 		}
 	}
@@ -653,7 +653,7 @@ func (p *cutPartition) trail(id int64, from int) Trail {
 	return t
 }
 
-// step takes one step of a repair, or begins a survey.
+// step takes one step of a repair, or begins a recovery check.
 func (c *cuts) step() {
 	if len(c.steps) > 0 {
 		if i := c.rand.IntN(len(c.steps)); !c.steps[i]() {

@@ -65,7 +65,7 @@ func (s *Shard) endV1(st *step, tx *transaction, req *kmsg.EndTxnRequest) (*tran
 	case tx.epoch != req.ProducerEpoch:
 		return nil, kerr.ProducerFenced
 	}
-	if err := s.checkSurveyed(tx, st.now); err != nil {
+	if err := s.checkRecovered(tx, st.now); err != nil {
 		return nil, err // what looks like a retry may be the end of a lost transaction
 	}
 	prepare, complete := decision(req.Commit)
@@ -97,7 +97,7 @@ func (s *Shard) endV2(st *step, tx *transaction, req *kmsg.EndTxnRequest, newID 
 	}
 	prepare, complete := decision(req.Commit)
 	current := tx.producerID == req.ProducerID && tx.epoch == req.ProducerEpoch
-	if err := s.checkSurveyed(tx, st.now); err != nil && !retry {
+	if err := s.checkRecovered(tx, st.now); err != nil && !retry {
 		return nil, err
 	}
 	switch tx.state {

@@ -96,14 +96,14 @@ type Verdict struct {
 func (e *Evidence) Judge() (endings []Ending, v Verdict, aborted int) {
 	v = Verdict{Committed: map[int64]bool{}, Epochs: map[int64]int16{}}
 	maps.Copy(v.Epochs, e.Epochs)
-	trails, losers := map[int64][]Trail{}, map[int64]bool{}
+	lastMarkers, losers := map[int64][]Trail{}, map[int64]bool{}
 	for _, t := range e.Trails {
-		trails[t.ProducerID] = append(trails[t.ProducerID], t)
+		lastMarkers[t.ProducerID] = append(lastMarkers[t.ProducerID], t)
 	}
 	for id, past := range e.History {
 		switch {
 		case len(past) == 0 || past[len(past)-1].State != Ongoing:
-		case slices.ContainsFunc(trails[id], func(t Trail) bool { return t.commitsLast(past) }):
+		case slices.ContainsFunc(lastMarkers[id], func(t Trail) bool { return t.commitsLast(past) }):
 			v.Committed[id] = true
 		default:
 			losers[id] = true
@@ -116,7 +116,7 @@ func (e *Evidence) Judge() (endings []Ending, v Verdict, aborted int) {
 			if end.Commit = p.State != PrepareAbort; !p.Bumps {
 				end.MarkerEpoch = o.Epoch
 			}
-		case slices.ContainsFunc(trails[o.ProducerID], func(t Trail) bool { return t.commitsEpoch(o.Epoch, false) }):
+		case slices.ContainsFunc(lastMarkers[o.ProducerID], func(t Trail) bool { return t.commitsEpoch(o.Epoch, false) }):
 			end.Commit = true
 		default:
 			losers[o.ProducerID] = true

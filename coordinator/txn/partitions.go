@@ -40,7 +40,7 @@ func (s *Shard) AddPartitions(now time.Time, t runtime.Ticket, req AddPartitions
 
 func (s *Shard) addPartitions(st *step, w waiter, tx *transaction) (added *transaction) {
 	req := w.req
-	err := cmp.Or(s.checkSurveyed(tx, st.now), checkProducer(tx, req.TransactionalID, req.ProducerID, req.Epoch))
+	err := cmp.Or(s.checkRecovered(tx, st.now), checkProducer(tx, req.TransactionalID, req.ProducerID, req.Epoch))
 	if errors.Is(err, kerr.ConcurrentTransactions) && !req.VerifyOnly && w.until.After(st.now) {
 		s.wait(st, w)
 		return tx

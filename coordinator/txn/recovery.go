@@ -15,7 +15,7 @@ import (
 //
 //   - InitProducerId skips epochs, or replaces the id; see avoidLostEpochs. Partitions would drop the batches of an
 //     epoch's second producer as duplicates.
-//   - The id neither extends nor ends a transaction until a survey is complete. A partition that the survey missed
+//   - The id neither extends nor ends a transaction until a recovery check is complete. A partition that the recovery check missed
 //     may have records of the transaction, and would not get the marker.
 
 // recoveryEpochTag is the tagged field of TxnMetadataValue that holds transaction.recoveryEpoch as an int32. Kafka and older
@@ -25,7 +25,7 @@ const recoveryEpochTag = tagged.RecoveryEpoch
 // SetEpochs tells a new shard its leader epoch, and the last leader epoch whose coordinator had to [Shard.Recover], or 0.
 func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpoch = leader, recovery }
 
-// assumeRecoveryEpoch is for a shard that needs a survey, and was not told of the recovery that caused it.
+// assumeRecoveryEpoch is for a shard that needs a recovery check, and was not told of the recovery that caused it.
 func (s *Shard) assumeRecoveryEpoch() {
 	switch {
 	case s.recoveryEpoch > 0:
@@ -45,14 +45,15 @@ const epochsPerElection = 100
 
 // avoidLostEpochs changes the result of the first InitProducerId after a recovery.
 //
-// A complete survey has seen all epochs that have records, so the id stays and skips those that may have none. If that step is lost
-// too, the next recovery skips further, and its survey recognizes the records by the id. Otherwise only a new id is safe. Its epochs go
-// on, because an application may take epoch 0 for a transactional id that was never used.
+// A complete recovery check has seen all epochs that have records, so the id stays and skips those that may have none. If
+// that step is lost too, the next recovery skips further, and its recovery check recognizes the records by the id. Otherwise
+// only a new id is safe. Its epochs go on, because an application may take epoch 0 for a transactional id that was never
+// used.
 func (s *Shard) avoidLostEpochs(next *transaction, newID int64) error {
 	skipTo := int64(next.epoch) + epochsPerElection*int64(s.recoveryEpoch-next.recoveryEpoch)
 	switch {
 	case next.producerID == newID:
-	case s.unsurveyedSince.IsZero() && skipTo < maxEpoch:
+	case s.uncheckedSince.IsZero() && skipTo < maxEpoch:
 		next.epoch = int16(skipTo)
 	case newID < 0:
 		return errNeedProducerID
@@ -63,13 +64,13 @@ func (s *Shard) avoidLostEpochs(next *transaction, newID int64) error {
 	return nil
 }
 
-// checkSurveyed rejects a producer that has to wait for a complete survey. tx may be nil. A partition can stay offline
-// for good, so after its transaction timeout the producer is told to start again, which gives it a new id.
-func (s *Shard) checkSurveyed(tx *transaction, now time.Time) error {
+// checkRecovered rejects a producer that has to wait for a complete recovery check. tx may be nil. A partition can stay
+// offline forever, so after its transaction timeout the producer is told to start again, which gives it a new id.
+func (s *Shard) checkRecovered(tx *transaction, now time.Time) error {
 	switch {
-	case s.unsurveyedSince.IsZero() || tx == nil || !s.predatesRecovery(tx):
+	case s.uncheckedSince.IsZero() || tx == nil || !s.predatesRecovery(tx):
 		return nil
-	case now.Sub(s.unsurveyedSince) > time.Duration(tx.timeoutMs)*time.Millisecond:
+	case now.Sub(s.uncheckedSince) > time.Duration(tx.timeoutMs)*time.Millisecond:
 		return kerr.ProducerFenced
 	}
 	return kerr.CoordinatorLoadInProgress

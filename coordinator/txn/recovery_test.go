@@ -11,9 +11,10 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
 
-// missPartitions has the log ask for a survey, which is incomplete. As during a rolling upgrade, the metadata has no recovery epoch.
+// missPartitions has the log ask for a recovery check, which is incomplete. As during a rolling upgrade, the metadata has no
+// recovery epoch.
 func (w *world) missPartitions() Survey {
-	w.apply(runtime.Result{Records: []runtime.Record{{Key: recordKey(surveyDueID)}}})
+	w.apply(runtime.Result{Records: []runtime.Record{{Key: recordKey(recoveryCheckDueID)}}})
 	w.s.SetEpochs(3, 0)
 	asked := w.s.Loaded(w.now).Effects[0].(Survey)
 	w.call(func(t runtime.Ticket) runtime.Result { return w.s.Release(w.now, t, asked, false) })
@@ -54,13 +55,13 @@ func TestDueSurveyIsNotedAgain(t *testing.T) {
 	w.missPartitions()
 	notesAfter := func(d time.Duration) int {
 		w.now = w.now.Add(d)
-		r := w.s.Timeout(w.now, timerSurvey)
-		if len(r.Effects) != 1 || len(r.Records) > 0 && !slices.Equal(r.Records[0].Key, recordKey(surveyDueID)) {
+		r := w.s.Timeout(w.now, timerRecoveryCheck)
+		if len(r.Effects) != 1 || len(r.Records) > 0 && !slices.Equal(r.Records[0].Key, recordKey(recoveryCheckDueID)) {
 			t.Fatalf("%+v", r)
 		}
 		return len(r.Records)
 	}
-	if first, second := notesAfter(time.Hour), notesAfter(surveyPause); first != 1 || second != 0 {
+	if first, second := notesAfter(time.Hour), notesAfter(recoveryCheckPause); first != 1 || second != 0 {
 		t.Errorf("%d records after an hour, and %d right afterwards", first, second)
 	}
 	w.s.writable = func() error { return kerr.NotEnoughReplicas }
@@ -69,7 +70,7 @@ func TestDueSurveyIsNotedAgain(t *testing.T) {
 	}
 }
 
-// New producers move on while a survey runs, so that no verdict about them would be taken.
+// New producers move on while a recovery check runs, so that no verdict about them would be taken.
 func TestRepeatedSurveyJudgesOnlyWaitingProducers(t *testing.T) {
 	w := newWorld(t)
 	old := w.mustInit("x")
@@ -86,9 +87,9 @@ func TestCompleteSurveyIsNotedOnceTheISRHasGrown(t *testing.T) {
 	asked := w.missPartitions()
 	w.s.writable = func() error { return kerr.NotEnoughReplicas }
 	w.call(func(t runtime.Ticket) runtime.Result { return w.s.Release(w.now, t, asked, true) })
-	w.advance(2 * surveyPause)
+	w.advance(2 * recoveryCheckPause)
 	w.s.writable = w.writable
-	if w.advance(surveyPause); w.s.surveyDue {
+	if w.advance(recoveryCheckPause); w.s.recoveryCheckDue {
 		t.Error("the next leader would survey again")
 	}
 }
@@ -155,7 +156,7 @@ func TestRepairedMarkerEndsNoLaterTransaction(t *testing.T) {
 	}
 }
 
-// A leader that the survey did not reach doubts nothing, so a marker would end whichever transaction is open there.
+// A leader that the recovery check did not reach doubts nothing, so a marker would end whichever transaction is open there.
 func TestMarkersOfVersion1WaitForUnreachedLeaders(t *testing.T) {
 	w := newWorld(t)
 	p := w.mustInit("x")
@@ -209,7 +210,7 @@ func TestIncompleteSurveyIsRepeated(t *testing.T) {
 	w := newWorld(t)
 	w.mustInit("x")
 	w.missPartitions()
-	if got := w.timers[timerSurvey]; !got.Equal(w.now.Add(surveyPause)) {
+	if got := w.timers[timerRecoveryCheck]; !got.Equal(w.now.Add(recoveryCheckPause)) {
 		t.Errorf("the next survey is at %v, and now is %v", got, w.now)
 	}
 }

@@ -51,7 +51,7 @@ type Finding struct {
 	Agreed
 	// Disputed are the producers that need [Evidence.Repair].
 	Disputed []int64
-	// Deferred are the producers whose coordinator waits for its survey.
+	// Deferred are the producers whose coordinator waits for its recovery check.
 	Deferred []int64
 
 	// unproven are among Current, but may be an earlier transaction whose receipt is missing.
@@ -77,22 +77,22 @@ func (f *Finding) Add(other Finding) {
 }
 
 // Examine compares open transactions, by producer, and the producers' highest epochs with the shard's memory.
-// A shard that waits for [Shard.Release] decides nothing, unless its survey asks.
-func (s *Shard) Examine(open map[int64][]Open, epochs map[int64]int16, survey bool) (f Finding) {
+// A shard that waits for [Shard.Release] decides nothing, unless its recovery check asks.
+func (s *Shard) Examine(open map[int64][]Open, epochs map[int64]int16, recoveryCheck bool) (f Finding) {
 	// decides tells whether the shard has something to say about a producer id now.
 	decides := func(id int64) bool {
 		if _, observed := epochs[id]; !observed {
 			return false
 		}
-		if f.Known = append(f.Known, id); s.recovering && !survey {
+		if f.Known = append(f.Known, id); s.recovering && !recoveryCheck {
 			f.Deferred = append(f.Deferred, id)
 			return false
 		}
 		return true
 	}
 	for _, tx := range s.ids {
-		if survey && !s.recovering && !s.predatesRecovery(tx) {
-			continue // a producer that does not wait for the survey would move on before each verdict
+		if recoveryCheck && !s.recovering && !s.predatesRecovery(tx) {
+			continue // a producer that does not wait for the recovery check would move on before each verdict
 		}
 		for _, id := range tx.otherIDs() {
 			// A former id has completed all its transactions, and the next id has begun none.
@@ -149,13 +149,13 @@ func (e *Evidence) Repair() Repair {
 	r := Repair{Verdict: Verdict{
 		Running: true, Committed: map[int64]bool{}, Fenced: map[int64]bool{}, Epochs: map[int64]int16{}, Seen: map[int64]Past{}, Unknown: map[int64]bool{},
 	}}
-	open, trails := ByProducer(e.Open), map[int64][]Trail{}
+	open, lastMarkers := ByProducer(e.Open), map[int64][]Trail{}
 	for _, t := range e.Trails {
-		trails[t.ProducerID] = append(trails[t.ProducerID], t)
+		lastMarkers[t.ProducerID] = append(lastMarkers[t.ProducerID], t)
 	}
 	truncated := setOf(e.Truncated)
 	for _, id := range slices.Sorted(maps.Keys(e.Epochs)) {
-		r.add(id, e.Epochs[id], open[id], e.History[id], trails[id], truncated)
+		r.add(id, e.Epochs[id], open[id], e.History[id], lastMarkers[id], truncated)
 	}
 	return r
 }
@@ -169,8 +169,8 @@ func (e *Evidence) Forget(producer int64) bool {
 
 // Allowed returns the endings that may be written, once [Shard.Settle] has returned some producers.
 // byAll says that every shard has taken the verdict.
-func (r *Repair) Allowed(settled []int64, byAll bool) []Ending {
-	done := setOf(settled)
+func (r *Repair) Allowed(applied []int64, byAll bool) []Ending {
+	done := setOf(applied)
 	return slices.DeleteFunc(slices.Clone(r.Endings), func(e Ending) bool {
 		_, judged := r.Verdict.Seen[e.ProducerID]
 		return judged && !done[e.ProducerID] || r.Verdict.Unknown[e.ProducerID] && !byAll
@@ -187,7 +187,7 @@ func ByProducer(open []Open) map[int64][]Open {
 }
 
 // add decides for one producer. highest is its highest epoch in any partition.
-func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails []Trail, truncated map[Open]bool) {
+func (r *Repair) add(id int64, highest int16, open []Open, past []Past, lastMarkers []Trail, truncated map[Open]bool) {
 	var current []Open
 	mixed := false // the unfinished transaction may include records of an earlier one
 	for _, o := range open {
@@ -195,13 +195,13 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 			r.Endings, highest = append(r.Endings, end), max(highest, end.MarkerEpoch)
 			continue
 		}
-		p, proven := o.place(past, trails)
+		p, proven := o.place(past, lastMarkers)
 		if isUnfinished(p, past) {
 			proven = proven || slices.Contains(past[0].Current, o)
 			current, mixed = append(current, o), mixed || !proven && truncated[o]
 			continue
 		}
-		end := o.orphaned(past, trails)
+		end := o.orphaned(past, lastMarkers)
 		if p != nil {
 			end = o.endedAs(p, p.State == PrepareCommit)
 		}
@@ -216,7 +216,7 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 	last := &past[len(past)-1]
 	ended, committed := false, false
 	if last.State == Ongoing {
-		ended, committed = endedIn(trails, past)
+		ended, committed = endedIn(lastMarkers, past)
 	}
 	// An ongoing transaction may always be aborted. A decided one ends as decided: probably nothing was lost.
 	if aborts := mixed && last.State == Ongoing; !ended && !aborts && highest <= last.coordinatorsEpoch() {
@@ -225,13 +225,13 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, trails [
 		}
 		return
 	}
-	if committed && !last.Bumps && !endedEverywhere(trails, past) {
+	if committed && !last.Bumps && !endedEverywhere(lastMarkers, past) {
 		r.Verdict.Fenced[id] = true // the producer's next transaction could not be told from this one where the marker is missing
 	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
 		// An older release sends no trail for a partition without markers. COMPAT(0.4)
-		belongs := last.Bumps || !slices.ContainsFunc(trails, o.hasTrail) || o.isFirstSince(past, trails)
+		belongs := last.Bumps || !slices.ContainsFunc(lastMarkers, o.isInPartitionOf) || o.isFirstSince(past, lastMarkers)
 		r.Endings = append(r.Endings, o.endedAs(last, committed && belongs || last.State == PrepareCommit))
 	}
 }
@@ -254,15 +254,15 @@ func (o *Open) endedAs(p *Past, commit bool) Ending {
 
 // orphaned ends a transaction that is not in the history, and fences its epoch. It commits only if another
 // partition has its commit marker, and the coordinator has not given the epoch to another transaction.
-func (o *Open) orphaned(past []Past, trails []Trail) Ending {
+func (o *Open) orphaned(past []Past, lastMarkers []Trail) Ending {
 	reused := slices.ContainsFunc(past, func(p Past) bool { return p.Epoch == o.Epoch && (p.State == PrepareCommit || p.State == PrepareAbort) })
-	commit := !reused && slices.ContainsFunc(trails, func(t Trail) bool { return t.commitsEpoch(o.Epoch, false) })
+	commit := !reused && slices.ContainsFunc(lastMarkers, func(t Trail) bool { return t.commitsEpoch(o.Epoch, false) })
 	return Ending{Open: *o, Commit: commit, MarkerEpoch: nextEpoch(o.Epoch)}
 }
 
 // place finds the transaction in its producer's history, or returns nil. It takes a completed transaction only with
 // proof, and the unfinished one unless there is proof against that. A receipt that is missing proves nothing.
-func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
+func (o *Open) place(past []Past, lastMarkers []Trail) (_ *Past, proven bool) {
 	earlierEnded := false // all earlier transactions are known to have their markers before o
 	for i := range past {
 		p := &past[i]
@@ -275,12 +275,12 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 		case p.Epoch < o.Epoch || p.State == Empty:
 			earlierEnded = p.Epoch <= o.Epoch
 		case p.ends(o) && i == len(past)-1:
-			if slices.ContainsFunc(trails, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past, o.At()) }) {
+			if slices.ContainsFunc(lastMarkers, func(t Trail) bool { return t.Partition == o.Partition && t.endsLastBefore(past, o.At()) }) {
 				return nil, false
 			}
 			return p, p.Bumps || p.AllEarlier || earlierEnded
 		case p.Epoch > o.Epoch || !p.mayHave(o.Partition):
-		case p.Bumps, p.mayBeRestored() && (p.AllEarlier || earlierEnded) && o.isFirstSince(past[:i+1], trails):
+		case p.Bumps, p.mayBeRestored() && (p.AllEarlier || earlierEnded) && o.isFirstSince(past[:i+1], lastMarkers):
 			return p, true
 		case hasReceipt && o.At().Before(end):
 			if p.AllEarlier || earlierEnded {
@@ -297,16 +297,16 @@ func (o *Open) place(past []Past, trails []Trail) (_ *Past, proven bool) {
 
 // isFirstSince tells whether all markers before open records provably belong to transactions before the last one of a history.
 // No later transaction can then have written the records, because it would have begun after that one's marker.
-func (o *Open) isFirstSince(past []Past, trails []Trail) bool {
-	i := slices.IndexFunc(trails, o.hasTrail)
+func (o *Open) isFirstSince(past []Past, lastMarkers []Trail) bool {
+	i := slices.IndexFunc(lastMarkers, o.isInPartitionOf)
 	if i < 0 {
 		return false
 	}
-	ends, all := trails[i].since(past)
+	ends, all := lastMarkers[i].since(past)
 	return all && (len(ends) == 0 || o.At().Before(ends[0].At))
 }
 
-func (o *Open) hasTrail(t Trail) bool { return t.Partition == o.Partition }
+func (o *Open) isInPartitionOf(t Trail) bool { return t.Partition == o.Partition }
 
 func (p *Past) receipt(log LogID) (Position, bool) { return receiptFor(p.Receipts, log) }
 
@@ -320,9 +320,9 @@ func receiptFor(receipts []Receipt, log LogID) (Position, bool) {
 }
 
 // endedIn tells whether partitions have markers of the last transaction of a history, which is ongoing.
-func endedIn(trails []Trail, past []Past) (ended, committed bool) {
+func endedIn(lastMarkers []Trail, past []Past) (ended, committed bool) {
 	last := &past[len(past)-1]
-	for _, t := range trails {
+	for _, t := range lastMarkers {
 		ends, all := t.since(past)
 		ended = ended || len(ends) > 0
 		if last.Bumps {
@@ -336,9 +336,9 @@ func endedIn(trails []Trail, past []Past) (ended, committed bool) {
 }
 
 // endedEverywhere tells whether all partitions of the last transaction of a history show its marker.
-func endedEverywhere(trails []Trail, past []Past) bool {
+func endedEverywhere(lastMarkers []Trail, past []Past) bool {
 	missing := setOf(past[len(past)-1].Partitions)
-	for _, t := range trails {
+	for _, t := range lastMarkers {
 		if ends, _ := t.since(past); len(ends) > 0 {
 			delete(missing, t.Partition)
 		}

@@ -52,18 +52,19 @@ type Shard struct {
 	writable func() error
 	// unknown is the last version of keys that was skipped, nil if none was.
 	unknown *int16
-	// recovering says that the shard waits for a survey.
+	// recovering says that the shard waits for a recovery check.
 	recovering bool
-	// unsurveyedSince is when the shard began to serve although its survey had missed partitions. A complete survey clears it.
-	unsurveyedSince time.Time
-	// withheld are the sorted ids whose markers wait until a survey has reached all leaders.
+	// uncheckedSince is when the shard began to serve although its recovery check had missed partitions. A complete recovery
+	// check clears it.
+	uncheckedSince time.Time
+	// withheld are the sorted ids whose markers wait until a recovery check has reached all leaders.
 	withheld []string
 	// These two are set by SetEpochs.
 	leaderEpoch, recoveryEpoch int32
-	// surveyDue says that the log asks for a survey, and has no record of a complete one since.
-	surveyDue bool
-	// surveyDueAt is when this shard last wrote that request.
-	surveyDueAt time.Time
+	// recoveryCheckDue says that the log requests a recovery check, and has no later record of a complete check.
+	recoveryCheckDue bool
+	// recoveryCheckDueAt is when this shard last wrote that request.
+	recoveryCheckDueAt time.Time
 	// resumesRecovery is set by ResumeRecovery.
 	resumesRecovery bool
 }
@@ -103,11 +104,11 @@ type NeedProducerID struct{}
 
 // Timers' keys.
 const (
-	timerTimeouts    = "timeouts"
-	timerExpiration  = "expiration"
-	timerHeld        = "held"
-	timerSurvey      = "survey"
-	timerWaiterStart = "w" // followed by a transactional id
+	timerTimeouts      = "timeouts"
+	timerExpiration    = "expiration"
+	timerHeld          = "held"
+	timerRecoveryCheck = "survey"
+	timerWaiterStart   = "w" // followed by a transactional id
 )
 
 // step collects what one input makes happen.
@@ -152,7 +153,7 @@ func (s *Shard) Replay(_ int64, _ *runtime.Producer, r runtime.Record) error {
 	}
 	if r.Value == nil {
 		delete(s.ids, k.TransactionalID)
-		s.replaySurvey(k.TransactionalID)
+		s.replayRecoveryCheck(k.TransactionalID)
 		return nil
 	}
 	tx, err := parse(k.TransactionalID, r.Value)
@@ -190,7 +191,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Result {
 		s.setTimer(st, timerHeld, heldFor)
 		return st.Result
 	}
-	if !s.askForSurvey(st) {
+	if !s.requestRecoveryCheck(st) {
 		s.begin(st)
 	}
 	return st.Result
@@ -219,8 +220,8 @@ func (s *Shard) Timeout(now time.Time, key string) runtime.Result {
 	switch key {
 	case timerHeld:
 		return s.Loaded(now)
-	case timerSurvey:
-		s.continueSurvey(st)
+	case timerRecoveryCheck:
+		s.continueRecoveryCheck(st)
 	case timerTimeouts:
 		if s.writable() == nil { // else the next time
 			s.abortTimedOut(st)

@@ -139,7 +139,7 @@ func (r *Replay) identity(record Record) string {
 	return string(record.Key)
 }
 
-// noteRecoveryCheck reads the tombstones of coordinator/txn/survey.go.
+// noteRecoveryCheck reads the tombstones of coordinator/txn/recovery_check.go.
 func (r *Replay) noteRecoveryCheck(tombstone Record) {
 	if r.topic != metadata.TransactionsTopic {
 		return

@@ -23,8 +23,8 @@ var errKnown = errors.New("the coordinator knows a producer that was judged as u
 // The response lists the producers ([]int64) that were settled. In a running cluster the state of
 // the other producers has changed since, and they have to be evaluated again.
 func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Result {
-	if v.Running && s.recovering && !s.surveyDue {
-		// surveyDueID must be the first record, because any record tells the next leader not to resume the recovery.
+	if v.Running && s.recovering && !s.recoveryCheckDue {
+		// recoveryCheckDueID must be the first record, because any record tells the next leader not to resume the recovery.
 		return runtime.Result{Refused: kerr.CoordinatorLoadInProgress}
 	}
 	st := &step{now: now, Result: runtime.Result{Refusable: true, Divisible: true}}
@@ -36,7 +36,7 @@ func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Resu
 	}
 	judged := func(id int64) bool { _, seen := v.Seen[id]; return seen }
 	judgedNext := func(tx *transaction) bool { return tx.ending() && judged(tx.nextProducerID) }
-	var settled []int64
+	var applied []int64
 	for _, id := range s.which(func(tx *transaction) bool { return judged(tx.producerID) || judgedNext(tx) || !v.Running }) {
 		tx := s.ids[id]
 		seen, last := v.Seen[tx.producerID], tx.past()
@@ -44,12 +44,12 @@ func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Resu
 			// The log has lost the completion, and all that the producer did with its next id.
 			done := tx.completed(st.nowMs())
 			s.put(st, done.fenced(st.nowMs()))
-			settled = append(settled, tx.nextProducerID)
+			applied = append(applied, tx.nextProducerID)
 		} else if !v.Running || seen.same(&last) && seen.Completed == last.Completed {
-			s.settle(st, tx, v, v.Committed[tx.producerID])
-			settled = append(settled, tx.producerID)
+			s.applyVerdict(st, tx, v, v.Committed[tx.producerID])
+			applied = append(applied, tx.producerID)
 		} else if v.Epochs[tx.producerID] > tx.epoch && !tx.ending() {
-			s.settle(st, tx, v, false) // so that a busy producer holds still for the next judgement
+			s.applyVerdict(st, tx, v, false) // so that a busy producer holds still for the next judgement
 		}
 	}
 	if len(v.Unknown) > 0 {
@@ -57,11 +57,11 @@ func (s *Shard) Settle(now time.Time, t runtime.Ticket, v *Verdict) runtime.Resu
 		// No transactional id is empty, so this tombstone changes nothing.
 		st.Records = append(st.Records, runtime.Record{Key: recordKey("")})
 	}
-	st.reply(t, settled)
+	st.reply(t, applied)
 	return st.Result
 }
 
-func (s *Shard) settle(st *step, tx *transaction, v *Verdict, committed bool) {
+func (s *Shard) applyVerdict(st *step, tx *transaction, v *Verdict, committed bool) {
 	next, fenced := *tx, false
 	switch {
 	case tx.ending():

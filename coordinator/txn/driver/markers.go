@@ -193,11 +193,11 @@ func (m *Markers) log(j *markerJob) *zerolog.Logger {
 func (m *Markers) pending(ctx context.Context, j *markerJob) bool {
 	pause := backoff.Backoff{First: markerBackoff, Longest: markerMaxBackoff}
 	for {
-		answer, err := m.o.Transactions.Call(ctx, j.partition, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+		response, err := m.o.Transactions.Call(ctx, j.partition, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 			return s.Pending(now, t, j.completion())
 		})
 		if !triedAgain(err) {
-			is, _ := answer.(bool)
+			is, _ := response.(bool)
 			return is
 		}
 		if pause.Wait(ctx) != nil {

@@ -39,11 +39,11 @@ func AddPartitions(ctx context.Context, peers Peers, coordinator int32, img *met
 	req.Transactions = append(req.Transactions, t)
 	ctx, cancel := rpc.WhilePolled(ctx, still)
 	defer cancel()
-	answer, err := peers.Request(ctx, coordinator, req)
+	response, err := peers.Request(ctx, coordinator, req)
 	if err != nil {
 		return nil, unreachable(coordinator, err)
 	}
-	resp, ok := answer.(*kmsg.AddPartitionsToTxnResponse)
+	resp, ok := response.(*kmsg.AddPartitionsToTxnResponse)
 	if !ok || len(resp.Transactions) != 1 && resp.ErrorCode == 0 {
 		return nil, kerr.NetworkException
 	}
@@ -76,8 +76,8 @@ func (m *Markers) writeRemotely(ctx context.Context, leader int32, marker runtim
 	defer cancel()
 	errs := make([]error, 0, len(tps))
 	for part := range slices.Chunk(tps, markersAtOnce) {
-		answer, err := m.o.Peers.Request(ctx, leader, markersRequest(marker, part, since))
-		resp, ok := answer.(*kmsg.WriteTxnMarkersResponse)
+		response, err := m.o.Peers.Request(ctx, leader, markersRequest(marker, part, since))
+		resp, ok := response.(*kmsg.WriteTxnMarkersResponse)
 		if err != nil || !ok {
 			return append(errs, slices.Repeat([]error{unreachable(leader, err)}, len(tps)-len(errs))...), receipts
 		}

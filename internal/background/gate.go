@@ -17,11 +17,11 @@ const (
 	longestTurn = 200 * time.Millisecond
 	// mostCost is the most that a turn counts for, because costs are only estimates.
 	mostCost = 8 * BulkBytes
-	// If jobs still wait after patience, Go gets one processor more than it has CPUs, until the jobs have not needed that one for spareFor.
-	// The jobs can then use all CPUs, and the kernel lets requests interrupt them. On two CPUs they would otherwise get only half
-	// of the machine. A permanent spare processor would cost small requests 1 to 5% more CPU time.
-	patience = 2 * time.Millisecond
-	spareFor = 10 * time.Second
+	// If jobs still wait after spareAfter, Go gets one processor more than it has CPUs, until the jobs have not needed that
+	// one for spareFor. The jobs can then use all CPUs, and the kernel lets requests interrupt them. On two CPUs they would
+	// otherwise get only half of the machine. A permanent spare processor would cost small requests 1 to 5% more CPU time.
+	spareAfter = 2 * time.Millisecond
+	spareFor   = 10 * time.Second
 )
 
 // gate lets jobs run on all of Go's processors but one, by fair queuing. With a single processor, no job waits.
@@ -116,11 +116,11 @@ func (g *gate) inUse() bool {
 // take begins a turn if there is room. The caller holds mu.
 func (g *gate) take(now time.Time) (id uint64, ok bool) {
 	g.running = slices.DeleteFunc(g.running, func(t turn) bool { return !now.Before(t.ends) })
-	room := g.processors() - 1 - len(g.running)
-	if room <= 1 && !g.spareNeeded.IsZero() {
+	freeSlots := g.processors() - 1 - len(g.running)
+	if freeSlots <= 1 && !g.spareNeeded.IsZero() {
 		g.spareNeeded = now
 	}
-	if room <= 0 && g.processors() > 1 { // a single processor cannot be kept free
+	if freeSlots <= 0 && g.processors() > 1 { // a single processor cannot be kept free
 		return 0, false
 	}
 	g.turns, g.lastBegan = g.turns+1, now
@@ -144,7 +144,7 @@ func (g *gate) admit() {
 func (g *gate) checkLater() {
 	if !g.checkDue && len(g.waiting) > 0 {
 		g.checkDue = true
-		time.AfterFunc(patience, g.check)
+		time.AfterFunc(spareAfter, g.check)
 	}
 }
 

@@ -27,8 +27,8 @@ func TestWhenJobsBegin(t *testing.T) {
 	}{
 		"one processor has no queue":          {1, []time.Duration{5 * ms, ms, ms}, []time.Duration{0, 0, 0}},
 		"the last processor stays free":       {3, []time.Duration{ms, ms, ms}, []time.Duration{0, 0, ms}},
-		"jobs that wait get the last CPU":     {2, []time.Duration{9 * ms, 9 * ms, ms}, []time.Duration{0, patience, 9 * ms}},
-		"a job that hangs delays others once": {2, []time.Duration{time.Hour, time.Hour, ms}, []time.Duration{0, patience, longestTurn}},
+		"jobs that wait get the last CPU":     {2, []time.Duration{9 * ms, 9 * ms, ms}, []time.Duration{0, spareAfter, 9 * ms}},
+		"a job that hangs delays others once": {2, []time.Duration{time.Hour, time.Hour, ms}, []time.Duration{0, spareAfter, longestTurn}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -137,7 +137,7 @@ func TestAJobWithSmallStepsBesideAnotherJob(t *testing.T) {
 	}{
 		"large batches": {ms / 10, 9 * ms, usualTurn + ms, 400},
 		"small batches": {ms / 10, ms / 4, 2 * ms, 400},
-		"a slow disk":   {100 * ms, ms / 4, ms + 2*patience, 9},
+		"a slow disk":   {100 * ms, ms / 4, ms + 2*spareAfter, 9},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := &gate{processors: func() int { return 2 }, setSpare: func(bool) {}}

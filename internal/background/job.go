@@ -65,7 +65,7 @@ func (j *Job) Step() {
 // Pause comes before a call that is usually quick but may wait, such as a read of a file. If the call waits, the job loses its turn.
 func (j *Job) Pause() {
 	if j.turn != 0 {
-		enabled.Load().gate.keep(j.turn, patience)
+		enabled.Load().gate.keep(j.turn, spareAfter)
 	}
 	Handover()
 }

@@ -34,13 +34,14 @@ const (
 const (
 	// LookEvery is the resolution of all ages: a limit is noticed up to that much later.
 	LookEvery = 250 * time.Millisecond
-	// Patience is the age at which a call is slow, unless its kind is in ownPatience.
+	// Patience is the age at which a call is slow, unless its kind is in slowAfter.
 	Patience   = time.Second
 	bulkFactor = 6
 )
 
-// No client waits for the cleaner. A step of Metadata waits for the other two kinds, and must not become slow because of them.
-var ownPatience = [kinds]time.Duration{Cleaning: 30 * Patience, Closing: Patience / 4, RenameSync: Patience / 2}
+// slowAfter overrides Patience. No client waits for the cleaner. A step of Metadata waits for the other two kinds, and must
+// not become slow because of them.
+var slowAfter = [kinds]time.Duration{Cleaning: 30 * Patience, Closing: Patience / 4, RenameSync: Patience / 2}
 
 // Watch watches one log directory. For Begin, Slow, Try and WhenStalled, nil is a directory that never hangs.
 type Watch struct {
@@ -188,7 +189,7 @@ func (w *Watch) Slow(kind Kind) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.calls[kind].age() >= cmp.Or(ownPatience[kind], Patience)
+	return w.calls[kind].age() >= cmp.Or(slowAfter[kind], Patience)
 }
 
 // NextLook returns a channel that is closed when the calls in flight have become older.

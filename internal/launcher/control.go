@@ -29,7 +29,7 @@ func (c *Cluster) change(ctx context.Context, id int32, action func(*Broker, con
 		if err := action(b, ctx); err != nil {
 			return fmt.Errorf("broker %d: %w", id, err)
 		}
-		return c.settle(ctx)
+		return c.awaitStable(ctx)
 	}
 	return fmt.Errorf("there is no broker %d; the brokers are %v", id, ids)
 }
@@ -49,7 +49,7 @@ func (c *Cluster) reset(ctx context.Context) error {
 	return brokers[0].Node().Reset(ctx)
 }
 
-func (c *Cluster) settle(ctx context.Context) error {
+func (c *Cluster) awaitStable(ctx context.Context) error {
 	running := c.running()
 	if len(running) == 0 {
 		return nil

@@ -113,11 +113,11 @@ type lineCounter struct {
 }
 
 func (c *lineCounter) Read(p []byte) (int, error) {
-	room := c.limit - c.pending.Len()
-	if room <= 0 {
+	bytesLeft := c.limit - c.pending.Len()
+	if bytesLeft <= 0 {
 		return 0, ErrTooLong
 	}
-	n, err := c.in.Read(p[:min(len(p), room)])
+	n, err := c.in.Read(p[:min(len(p), bytesLeft)])
 	c.pending.Write(p[:n])
 	return n, err
 }

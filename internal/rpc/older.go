@@ -12,7 +12,7 @@ import (
 // and "timeoutMs", and an error is {"code":CODE,"text":TEXT}. Releases up to 0.4.0 ignore "timeoutMs", "code" and "text"
 // in the layouts with "question". COMPAT(0.4)
 type Layout struct {
-	flat, question, wrapped bool
+	flat, nested, wrapped bool
 	// errorField is the field of the result in which older releases write and read the text of an error.
 	// notFoundField also has the text if the code is RESOURCE_NOT_FOUND.
 	errorField, notFoundField string
@@ -27,11 +27,11 @@ var (
 	Flat = Layout{flat: true}
 	// Question is {"question":REQUEST} and {"result":RESPONSE}. The handler must not fail, because an older caller
 	// would take its error for ErrUnknownCall.
-	Question = Layout{question: true}
+	Question = Layout{nested: true}
 	// WrappedResult is Question with {"result":{"Value":RESPONSE}}, or {"result":{"Error":TEXT}}.
-	WrappedResult = Layout{question: true, wrapped: true, errorField: "Error"}
+	WrappedResult = Layout{nested: true, wrapped: true, errorField: "Error"}
 	// ErrorInResult is Question with {"result":{"error":TEXT}} for an error.
-	ErrorInResult = Layout{question: true, errorField: "error", notFoundField: "notFound"}
+	ErrorInResult = Layout{nested: true, errorField: "error", notFoundField: "notFound"}
 )
 
 // olderTexts has the errors that callers tell apart, and that older releases send without a code. These texts are

@@ -56,10 +56,10 @@ const maxName = 100
 func (r *Router) Answer(ctx context.Context, message []byte) []byte {
 	m := request{whole: message}
 	if json.Unmarshal(message, &m) != nil {
-		return refusal(kerr.InvalidRequest)
+		return rejection(kerr.InvalidRequest)
 	}
 	if !r.Handles(m.Name) {
-		return refusal(kerr.UnsupportedVersion)
+		return rejection(kerr.UnsupportedVersion)
 	}
 	if m.TimeoutMs > 0 && m.TimeoutMs < math.MaxInt64/int64(time.Millisecond) {
 		var cancel context.CancelFunc

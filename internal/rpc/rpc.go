@@ -52,7 +52,7 @@ func (c Call[Request, Response]) Handle(r *Router, handle func(context.Context, 
 	r.add(c.name, handler{local: handle, remote: func(ctx context.Context, m *request) []byte {
 		var req Request
 		if err := c.layout.decodeRequest(m, &req); err != nil {
-			return refusal(kerr.InvalidRequest)
+			return rejection(kerr.InvalidRequest)
 		}
 		resp, err := handle(ctx, req)
 		return c.layout.encodeResponse(resp, err)

@@ -30,8 +30,8 @@ type response struct {
 	Result  json.RawMessage `json:"result,omitempty"`
 }
 
-// refusal is the response to a request that no handler has seen.
-func refusal(code *kerr.Error) []byte { return fmt.Appendf(nil, `{"code":%d}`, code.Code) }
+// rejection returns the response to a request that has reached no handler.
+func rejection(code *kerr.Error) []byte { return fmt.Appendf(nil, `{"code":%d}`, code.Code) }
 
 func (l Layout) encodeRequest(ctx context.Context, name string, req any) ([]byte, error) {
 	body, err := json.Marshal(req)
@@ -43,7 +43,7 @@ func (l Layout) encodeRequest(ctx context.Context, name string, req any) ([]byte
 		message = fmt.Appendf(message, `,"timeoutMs":%d`, max(1, time.Until(deadline).Milliseconds()))
 	}
 	switch {
-	case l.question:
+	case l.nested:
 		return fmt.Appendf(message, `,"question":%s}`, body), nil
 	case !l.flat:
 		return fmt.Appendf(message, `,"args":%s}`, body), nil
@@ -57,7 +57,7 @@ func (l Layout) decodeRequest(m *request, req any) error {
 	switch {
 	case l.flat:
 		return json.Unmarshal(m.whole, req)
-	case !l.question:
+	case !l.nested:
 		return json.Unmarshal(m.Args, req)
 	case m.Question == nil:
 		return nil // COMPAT(0.4): older releases leave out a request that is all zero
@@ -77,7 +77,7 @@ func (l Layout) encodeResponse(resp any, failure error) []byte {
 		return body
 	case l.wrapped:
 		return fmt.Appendf(nil, `{"result":{"Value":%s}}`, body)
-	case l.question:
+	case l.nested:
 		return fmt.Appendf(nil, `{"result":%s}`, body)
 	}
 	return fmt.Appendf(nil, `{"results":%s}`, body)
@@ -110,7 +110,7 @@ func (l Layout) decodeResponse(message []byte, resp any) error {
 		return errorOf(r.Code, r.Text)
 	case l.flat:
 		body = message
-	case l.question:
+	case l.nested:
 		var err error
 		if body, err = l.valueIn(r.Result); err != nil {
 			return err

@@ -37,18 +37,18 @@ func CreateACLs(img *Image, acls []ACL) ([]Outcome, []Plan) {
 			continue
 		}
 		if change.count++; change.count > maxACLChanges {
-			return refuseAll(results, kerr.PolicyViolation, fmt.Sprintf("More than %d new ACLs in one request. None was created. Send fewer ACLs at a time", maxACLChanges)), nil
+			return rejectAll(results, kerr.PolicyViolation, fmt.Sprintf("More than %d new ACLs in one request. None was created. Send fewer ACLs at a time", maxACLChanges)), nil
 		}
 		*entries = slices.Insert(*entries, n, a.ACLEntry)
 	}
 	plans := change.plans()
 	if id, found := blindBroker(img, plans); found {
-		return refuseAll(results, kerr.PolicyViolation, fmt.Sprintf("The entries of one resource may take 1 MiB until broker %d is upgraded", id)), nil
+		return rejectAll(results, kerr.PolicyViolation, fmt.Sprintf("The entries of one resource may take 1 MiB until broker %d is upgraded", id)), nil
 	}
 	return results, plans
 }
 
-func refuseAll(results []Outcome, err error, message string) []Outcome {
+func rejectAll(results []Outcome, err error, message string) []Outcome {
 	for i := range results {
 		results[i] = Outcome{Err: err, Message: message}
 	}

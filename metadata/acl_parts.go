@@ -123,9 +123,9 @@ func aclWrites(r ACLResource, parts map[int]aclPart, next []ACLEntry, rewriteLim
 	return changes
 }
 
-// placeACLs leaves entries in their parts. It puts the new ones into the first part that is empty or
-// stays within rewriteLimit with all of them, and continues in later parts if they exceed room.
-func placeACLs(parts map[int]aclPart, entries []ACLEntry, room, rewriteLimit int) map[int][]ACLEntry {
+// placeACLs leaves entries in their parts. It puts the new ones into the first part that is empty or stays within
+// rewriteLimit with all of them, and continues in later parts if they exceed partLimit.
+func placeACLs(parts map[int]aclPart, entries []ACLEntry, partLimit, rewriteLimit int) map[int][]ACLEntry {
 	placed, used, home := map[int][]ACLEntry{}, map[int]int{}, make(map[ACLEntry]int, len(entries))
 	size := func(e ACLEntry) int { return len(encode(aclEntryRecord(e))) + len(",") }
 	for n, part := range parts {
@@ -149,7 +149,7 @@ func placeACLs(parts map[int]aclPart, entries []ACLEntry, room, rewriteLimit int
 	}
 	for _, e := range added {
 		bytes := size(e)
-		for used[n] > 0 && used[n]+bytes > room {
+		for used[n] > 0 && used[n]+bytes > partLimit {
 			n++
 		}
 		placed[n], used[n] = append(placed[n], e), used[n]+bytes

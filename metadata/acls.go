@@ -121,28 +121,28 @@ func (a ACLAnswer) Allowed() bool { return a.Rule != nil && a.Rule.Permission ==
 // Decide looks for the entries that a question meets. One that denies wins over
 // all that allow.
 func (s *ACLSet) Decide(q ACLQuestion) ACLAnswer {
-	var answer ACLAnswer
+	var decision ACLAnswer
 	if s == nil {
-		return answer
+		return decision
 	}
 	q.Host = q.Host.Unmap()
 	for r, of := range s.about(q.Type, q.Name) {
-		answer.Found = true
+		decision.Found = true
 		for _, entries := range of.candidates(q.Principal) {
-			if answer.apply(r, entries, &q) {
-				return answer
+			if decision.apply(r, entries, &q) {
+				return decision
 			}
 		}
 		if q.Groups.IsZero() {
 			continue
 		}
 		for entries := range of.namingGroups(q.Groups) {
-			if answer.apply(r, entries, &q) {
-				return answer
+			if decision.apply(r, entries, &q) {
+				return decision
 			}
 		}
 	}
-	return answer
+	return decision
 }
 
 // apply records the deciding entry among entries whose principal applies, and reports whether that entry denies.

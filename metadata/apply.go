@@ -144,7 +144,7 @@ func newEditor(base *Image) *editor {
 }
 
 func (e *editor) done(revision int64) *Image {
-	e.settleBrokers()
+	e.applyBrokerChanges()
 	e.img.topics = e.topics.done()
 	e.img.ids = e.ids.done()
 	e.img.staged = e.staged.done()
@@ -234,8 +234,8 @@ func (e *editor) put(kv KV) error {
 		e.img.controller.epoch, e.img.controller.epochRevision = r, kv.ModRevision
 		return err
 	case key == DecreeCountKey:
-		r, err := decode[decreeCountRecord](kv)
-		e.img.decrees = decreeCountState{count: r.Count, revision: kv.ModRevision}
+		r, err := decode[fencedWriteCountRecord](kv)
+		e.img.fencedWrites = fencedWriteCountState{count: r.Count, revision: kv.ModRevision}
 		return err
 	case key == keyCluster:
 		r, err := decode[clusterRecord](kv)
@@ -297,7 +297,7 @@ func (e *editor) del(key string) error {
 	case key == keyControllerEpoch:
 		e.img.controller.epoch, e.img.controller.epochRevision = controllerEpochRecord{}, 0
 	case key == DecreeCountKey:
-		e.img.decrees = decreeCountState{}
+		e.img.fencedWrites = fencedWriteCountState{}
 	case key == keyCluster:
 		e.img.cluster, e.img.ClusterID = clusterState{}, ""
 	default:
@@ -350,7 +350,7 @@ func (e *editor) putPartition(kv KV) error {
 	if err != nil {
 		return err
 	}
-	e.settleBrokers()
+	e.applyBrokerChanges()
 	if t, ok := e.ids.get(id); ok && int(n) < len(t.Partitions) {
 		e.replicas.move(PartitionID{id, n}, t.Partitions[n].Replicas, p.Replicas)
 		p.OfflineReplicas = e.offline(id, n, p)
@@ -417,7 +417,7 @@ func (e *editor) putTopic(kv KV) error {
 	if r.Partitions < 0 || r.Partitions > maxPartitions || r.Shards < 0 || r.Shards > r.Partitions {
 		return &ValueError{Key: kv.Key, Revision: kv.ModRevision, Err: fmt.Errorf("%d partitions", r.Partitions)}
 	}
-	e.settleBrokers()
+	e.applyBrokerChanges()
 	old, _ := e.topics.get(name)
 	if old != nil && old.ID != id {
 		e.delTopic(name)
@@ -596,10 +596,10 @@ func sameBroker(a, b *Broker) bool {
 		a.Mode == b.Mode && a.Marked == b.Marked && a.Reported.Equal(b.Reported)
 }
 
-// settleBrokers makes the public view of brokers that changed, and derives from it the
-// OfflineReplicas of the partitions on those that came, went or turned. It comes before
+// applyBrokerChanges rebuilds the public view of the brokers that have changed. From that view it derives the
+// OfflineReplicas of the partitions on brokers that were added or removed, or whose state has changed. It runs before
 // partitions are marked.
-func (e *editor) settleBrokers() {
+func (e *editor) applyBrokerChanges() {
 	if !e.brokersChanged {
 		return
 	}

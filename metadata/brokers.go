@@ -279,7 +279,7 @@ func Decree(img *Image, fence, last int64, guards []Compare, changes []Change) T
 //
 // A decision that takes several fenced writes numbers them itself, because img shows none of them.
 func NumberedDecree(img *Image, fence, last, number int64, guards []Compare, changes []Change) Txn {
-	count := Change{Op: putDecreeCount(number), Expect: Unchecked} // the chain guards it
+	count := Change{Op: putFencedWriteCount(number), Expect: Unchecked} // the chain guards it
 	link := Change{
 		Op:     Op{Kind: OpPut, Key: keyControllerEpoch, Value: encode(img.controller.epoch)},
 		Expect: max(img.controller.epochRevision, last),

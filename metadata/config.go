@@ -145,8 +145,8 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 	if maps.Equal(old, next) {
 		return
 	}
-	if t := img.Topic(a.Resource.Name); a.Resource.Type == ConfigTopic && img.IsShadow(t) && !img.mayConfigureShadow(old, next) {
-		r.fail(img.refuseShadow(t))
+	if t := img.Topic(a.Resource.Name); a.Resource.Type == ConfigTopic && img.IsShadow(t) && !img.mayConfigureMirror(old, next) {
+		r.fail(img.rejectMirrorChange(t))
 		return
 	}
 	d.Plan.Commit = []Change{putConfig(img, a.Resource, next)}

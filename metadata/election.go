@@ -18,14 +18,14 @@ import "slices"
 func (p *Partition) reassess(r rules) *Partition {
 	next := *p
 	next.ISR = keep(p.ISR, r.active)
-	return next.settle(p, r)
+	return next.transition(p, r)
 }
 
-// settle is the only way from one state of a partition to the next, whatever the cause. next has the
-// new ISR or replicas, and settle derives everything else. It returns old if nothing changes.
-func (next *Partition) settle(old *Partition, r rules) *Partition {
+// transition is the only way from one state of a partition to the next, whatever the cause. next has the new ISR or
+// replicas, and transition derives everything else. It returns old if nothing changes.
+func (next *Partition) transition(old *Partition, r rules) *Partition {
 	if r.legacy {
-		next.settleLegacy(old, r)
+		next.transitionLegacy(old, r)
 	} else {
 		next.rank(old, r)
 		if next.elect(r); next.Leader != old.Leader {
@@ -90,7 +90,7 @@ func (next *Partition) elect(r rules) {
 	if next.electComplete(r) {
 		return
 	}
-	candidates, missing := next.survey(r)
+	candidates, missing := next.classifyReplicas(r)
 	unclean := next.awaitsMissing(candidates, missing, r)
 	if len(candidates) == 0 || len(next.silent(r)) > 0 || unclean && !next.permitsUncleanElection(r) {
 		return
@@ -154,10 +154,10 @@ func (next *Partition) electComplete(r rules) bool {
 	return next.Leader != NoLeader
 }
 
-// survey returns the replicas that could lead, and those whose logs cannot be compared now: the
-// broker is down, or its log directory has failed or stalled. A replica whose broker is
-// unregistered, or has lost the log, is not missing, because waiting would not bring the log back.
-func (p *Partition) survey(r rules) (candidates, missing []int32) {
+// classifyReplicas returns the replicas that could lead, and those whose logs cannot be compared now: the broker is down, or
+// its log directory has failed or stalled. A replica whose broker is unregistered, or has lost the log, is not missing,
+// because waiting would not bring the log back.
+func (p *Partition) classifyReplicas(r rules) (candidates, missing []int32) {
 	return keep(p.Replicas, r.electable), keep(p.Replicas, func(id int32) bool {
 		end, reported := r.ends[id]
 		return r.registered(id) && end != LostLog && (!r.electable(id) || reported && end == NoLog)
@@ -191,7 +191,7 @@ func (p *Partition) permitsUncleanElection(r rules) bool {
 
 // delaysUncleanElection says whether an unclean election still waits for a replica that may be restarting.
 func (p *Partition) delaysUncleanElection(r rules) bool {
-	candidates, missing := p.survey(r)
-	return r.patience != nil && len(candidates) > 0 &&
-		slices.ContainsFunc(without(missing, candidates), func(id int32) bool { return r.patience(id, candidates) })
+	candidates, missing := p.classifyReplicas(r)
+	return r.waitsForBroker != nil && len(candidates) > 0 &&
+		slices.ContainsFunc(without(missing, candidates), func(id int32) bool { return r.waitsForBroker(id, candidates) })
 }

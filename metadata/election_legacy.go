@@ -40,7 +40,7 @@ func (i *Image) reportsLoss(id int32) bool {
 	return s != nil && s.reg.Pending && s.reg.LostRecords
 }
 
-func (next *Partition) settleLegacy(old *Partition, r rules) {
+func (next *Partition) transitionLegacy(old *Partition, r rules) {
 	next.demoteLegacy(old, r)
 	next.electLegacy(r)
 	switch {
@@ -73,7 +73,7 @@ func (next *Partition) electLegacy(r rules) {
 	if next.electComplete(r) {
 		return
 	}
-	candidates, missing := next.survey(r)
+	candidates, missing := next.classifyReplicas(r)
 	allUp := len(without(next.LastKnownELR, candidates)) == 0
 	switch {
 	case len(next.ELR) == 0 && len(next.LastKnownELR) == 1 && allUp:

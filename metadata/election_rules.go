@@ -67,8 +67,8 @@ type rules struct {
 	// drained says that the leader has asked to be replaced; see ISRChange.Drained.
 	drained bool
 
-	// recoveryWait and patience are Env.RecoveryWait and Env.Patience.
-	recoveryWait, patience func(missing int32, up []int32) bool
+	// recoveryWait and waitsForBroker are Env.RecoveryWait and Env.Patience.
+	recoveryWait, waitsForBroker func(missing int32, up []int32) bool
 	// ends and epochs are what the replicas have reported of their logs. ends is nil if nobody asks them.
 	ends   map[int32]LogEnd
 	epochs map[int32][]EpochStart
@@ -100,7 +100,7 @@ func (i *Image) rulesOf(env *Env, t *Topic) rules {
 	}
 	r.remembersRecovery = t.Name == TransactionsTopic
 	r.unclean = i.boolConfig(t, uncleanKey, env.UncleanLeaderElection) && !i.DeletionPaused()
-	r.recoveryWait, r.patience, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()
+	r.recoveryWait, r.waitsForBroker, r.anyDegraded = env.RecoveryWait, env.Patience, i.AnyDegraded()
 	return r
 }
 

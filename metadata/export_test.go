@@ -128,7 +128,7 @@ func Reassess(p *Partition, r Rules) *Partition {
 	return p.reassess(rules{
 		legacy: r.Legacy, registered: func(int32) bool { return true }, active: r.Active, alive: r.Active, lossy: r.Lossy, reportsLoss: nobody,
 		foreign: func(int32, PartitionID) bool { return false },
-		minISR:  r.MinISR, common: !r.PerBroker, unclean: r.Unclean, ends: r.Ends, patience: r.Patience,
+		minISR:  r.MinISR, common: !r.PerBroker, unclean: r.Unclean, ends: r.Ends, waitsForBroker: r.Patience,
 	})
 }
 

@@ -154,11 +154,11 @@ func (r linksEverRecord) version() int { return r.V }
 
 // followState is the part of an image that belongs to following.
 type followState struct {
-	link      *Link
-	linksEver int32
-	cuts      [cutBuckets]cutsRecord
-	copied    copiedRecord
-	left      copiedRecord
+	link           *Link
+	linksEver      int32
+	cutoverOffsets [cutoverBuckets]cutoverRecord
+	copied         copiedRecord
+	left           copiedRecord
 }
 
 // Link returns the cluster's link, nil if it has none. It must not be written.
@@ -228,9 +228,9 @@ func (e *editor) putFollow(kv KV) (err error) {
 		r, err = decode[linkRecord](kv)
 		r.Revision = kv.ModRevision
 		f.link = &r.Link
-	case strings.HasPrefix(kv.Key, prefixCuts):
-		if n, ok := cutBucketOf(kv.Key); ok {
-			f.cuts[n], err = decode[cutsRecord](kv)
+	case strings.HasPrefix(kv.Key, prefixCutoverOffsets):
+		if n, ok := cutoverBucketOf(kv.Key); ok {
+			f.cutoverOffsets[n], err = decode[cutoverRecord](kv)
 		}
 	case kv.Key == keyCopied:
 		f.copied, err = decode[copiedRecord](kv)
@@ -246,11 +246,11 @@ func (e *editor) putFollow(kv KV) (err error) {
 
 func (e *editor) delFollow(key string) {
 	f := &e.img.follow
-	switch n, isCuts := cutBucketOf(key); {
+	switch n, isCutoverKey := cutoverBucketOf(key); {
 	case strings.HasPrefix(key, prefixLinks):
 		f.link = nil
-	case isCuts:
-		f.cuts[n] = cutsRecord{}
+	case isCutoverKey:
+		f.cutoverOffsets[n] = cutoverRecord{}
 	case key == keyCopied:
 		f.copied = copiedRecord{}
 	case key == keyLeft:
@@ -368,13 +368,13 @@ func (i *Image) GaveLowProducerIDs() bool {
 
 // ChangeLink decides on the next state of the link, which must still be at next.Revision.
 // INVALID_UPDATE_VERSION says that it is not. Cuts replace the stored ones unless they are nil.
-func ChangeLink(img *Image, next Link, cuts []Cut) (Outcome, Plan) {
+func ChangeLink(img *Image, next Link, offsets []Cut) (Outcome, Plan) {
 	old := img.Link()
 	switch {
 	case old == nil || old.ID != next.ID:
 		return noSuchLink(next.Name), Plan{}
 	case bytes.Equal(encodeLink(*old), encodeLink(next)):
-		if cuts == nil {
+		if offsets == nil {
 			return Outcome{}, Plan{}
 		}
 	case old.Revision != next.Revision:
@@ -387,8 +387,8 @@ func ChangeLink(img *Image, next Link, cuts []Cut) (Outcome, Plan) {
 		return Outcome{kerr.InvalidRequest, next.Problem()}, Plan{}
 	}
 	plan := Plan{Commit: append([]Change{putLink(next, old.Revision)}, skipSourceSchemaIDs(img, next)...)}
-	if cuts != nil {
-		plan.Stage = putCuts(img, cuts)
+	if offsets != nil {
+		plan.Stage = putCutoverOffsets(img, offsets)
 	}
 	return Outcome{}, plan
 }
@@ -425,7 +425,7 @@ func RemoveLink(img *Image, id string, state LinkState) (Outcome, []Plan) {
 	} else if len(img.follow.copied.Digests) > 0 {
 		plans = append(plans, Plan{Commit: []Change{rememberCopied(img)}})
 	}
-	last := append(putCuts(img, nil), Change{Op: Op{Kind: OpDelete, Key: keyCopied}, Expect: Unchecked},
+	last := append(putCutoverOffsets(img, nil), Change{Op: Op{Kind: OpDelete, Key: keyCopied}, Expect: Unchecked},
 		Change{Op: Op{Kind: OpDelete, Key: prefixLinks + l.Name}, Expect: l.Revision})
 	return Outcome{}, append(plans, Plan{Commit: last})
 }

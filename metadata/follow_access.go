@@ -116,7 +116,7 @@ func (s *accessSync) cameFromSource(aclOrEntity any) bool {
 	return s.copied[digest]
 }
 
-func (s *accessSync) refuse(err *kerr.Error, message string) {
+func (s *accessSync) reject(err *kerr.Error, message string) {
 	if s.outcome.Err == nil {
 		s.outcome = Outcome{err, message}
 	}
@@ -142,7 +142,7 @@ func (s *accessSync) acls(source, revoked []ACL) []Plan {
 	denyFirst := func(a, b ACL) int { return cmp.Or(cmp.Compare(a.Permission, b.Permission), a.Compare(b)) }
 	for _, a := range slices.SortedFunc(maps.Keys(missing), denyFirst) {
 		if err, message := aclProblem(s.img, a); err != nil {
-			s.refuse(err, fmt.Sprintf("An ACL of %s for %s: %s", a.Principal, a.Name, message))
+			s.reject(err, fmt.Sprintf("An ACL of %s for %s: %s", a.Principal, a.Name, message))
 			continue
 		}
 		entries := change.of(a.ACLResource)
@@ -166,7 +166,7 @@ func (s *accessSync) quotas(source []QuotaAlteration) (plans []Plan) {
 	for _, a := range source {
 		next, problem := nextQuotas(Empty(), distinct(a.Entity), a.Ops, func(string) bool { return true })
 		if problem != "" {
-			s.refuse(kerr.InvalidRequest, "A quota of "+entityText(a.Entity)+": "+problem)
+			s.reject(kerr.InvalidRequest, "A quota of "+entityText(a.Entity)+": "+problem)
 			continue
 		}
 		wanted[next.Entity] = next

@@ -22,16 +22,16 @@ func (t *Topic) Followed() int32 {
 	return int32(len(t.Partitions))
 }
 
-// refuseShadow returns the error for a client that wants to change a shadow.
-func (i *Image) refuseShadow(t *Topic) (*kerr.Error, string) {
+// rejectMirrorChange returns the error for a client that wants to change a mirror topic.
+func (i *Image) rejectMirrorChange(t *Topic) (*kerr.Error, string) {
 	return kerr.PolicyViolation, fmt.Sprintf("Topic '%s' follows the link %s. Change it at the source, or after the cutover.", t.Name, i.Link().Name)
 }
 
 // A failover needs a leader and enough in-sync replicas for every mirror partition, and the source may be down by then. So a paused
 // link permits the two repairs that an ordinary topic would get. Resuming the link undoes both.
 
-// mayConfigureShadow says whether a client may change a shadow's settings in this way.
-func (i *Image) mayConfigureShadow(old, next map[string]string) bool {
+// mayConfigureMirror reports whether a client may change the settings of a mirror topic in this way.
+func (i *Image) mayConfigureMirror(old, next map[string]string) bool {
 	old, next = ShadowConfigs(nil, old), ShadowConfigs(nil, next)
 	if i.Link().Paused {
 		delete(old, minISRKey)
@@ -40,8 +40,9 @@ func (i *Image) mayConfigureShadow(old, next map[string]string) bool {
 	return maps.Equal(old, next)
 }
 
-// mayDeleteShadow says whether a client may delete a shadow. All of its brokers must see the deletion, because a new copy has the same id.
-func (i *Image) mayDeleteShadow(t *Topic) bool {
+// mayDeleteMirror reports whether a client may delete a mirror topic. All of its brokers must see the deletion, because a
+// new copy has the same id.
+func (i *Image) mayDeleteMirror(t *Topic) bool {
 	offline := func(p *Partition) bool { return p.Leader == NoLeader }
 	away := func(p *Partition) bool {
 		return slices.ContainsFunc(p.Replicas, func(id int32) bool { return !i.active(id) })
@@ -76,22 +77,23 @@ func SyncShadows(img *Image, env *Env, link string, topics []SourceTopic) []Topi
 		d.Result = TopicResult{Name: s.Name, ID: s.ID}
 		switch l, t := img.Link(), img.TopicByID(s.ID); {
 		case l != nil && l.ID == link && l.State == LinkClosing && img.IsShadow(t) && !s.Gone:
-			updateShadow(img, env, used, t, s, d) // also if it is paused: a switch may have to correct Unsigned
+			updateMirror(img, env, used, t, s, d) // also if it is paused: a switch may have to correct Unsigned
 		case !l.Copies() || l.ID != link:
 			d.Result.fail(kerr.InvalidUpdateVersion, "The link does not copy now.")
 		case s.Gone:
-			d.Plan = endShadow(img, t)
+			d.Plan = endMirror(img, t)
 		case img.IsShadow(t):
-			updateShadow(img, env, used, t, s, d)
+			updateMirror(img, env, used, t, s, d)
 		default:
-			createShadow(img, env, used, s, d)
+			createMirror(img, env, used, s, d)
 		}
 	}
 	return decisions
 }
 
-// endShadow deletes a shadow only if the link says so: it may be the last copy of a topic that was deleted by mistake.
-func endShadow(img *Image, t *Topic) Plan {
+// endMirror deletes a mirror topic only if the link allows deletions, because it may be the last copy of a topic that was
+// deleted by mistake.
+func endMirror(img *Image, t *Topic) Plan {
 	switch {
 	case !img.IsShadow(t):
 		return Plan{}
@@ -105,7 +107,7 @@ func endShadow(img *Image, t *Topic) Plan {
 	return Plan{Commit: []Change{putTopic(&gone, int32(len(t.Partitions)), t.Configs, t.Revision)}}
 }
 
-func createShadow(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic, d *TopicDecision) {
+func createMirror(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic, d *TopicDecision) {
 	r := &d.Result
 	switch old := img.Topic(s.Name); {
 	case img.IsShadow(old):
@@ -134,12 +136,12 @@ func createShadow(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 		epochs = append(slices.Clone(epochs), 0) // for the groups of TrialPrefix
 	}
 	replicas := min(max(s.Replicas, int(env.DefaultReplicationFactor)), len(img.Brokers()))
-	if checkShadowConfigs(env, t, r) && stageShadows(img, env, used, t, epochs, replicas, d) {
+	if checkMirrorConfigs(env, t, r) && stageMirrorPartitions(img, env, used, t, epochs, replicas, d) {
 		d.Plan.Commit = []Change{putTopic(t, int32(len(epochs)), t.Configs, 0)}
 	}
 }
 
-func checkShadowConfigs(env *Env, t *Topic, r *TopicResult) bool {
+func checkMirrorConfigs(env *Env, t *Topic, r *TopicResult) bool {
 	err, message := env.Rules.check(ConfigResource{Type: ConfigTopic, Name: t.Name}, t.Configs, slices.Sorted(maps.Keys(t.Configs)))
 	if err != nil {
 		r.fail(err, message)
@@ -147,8 +149,8 @@ func checkShadowConfigs(env *Env, t *Topic, r *TopicResult) bool {
 	return err == nil
 }
 
-// stageShadows plans the partitions that t lacks, with leader epochs above the source's.
-func stageShadows(img *Image, env *Env, used map[PartitionID]bool, t *Topic, epochs []int32, replicas int, d *TopicDecision) bool {
+// stageMirrorPartitions plans the partitions that t lacks, with leader epochs above the source's.
+func stageMirrorPartitions(img *Image, env *Env, used map[PartitionID]bool, t *Topic, epochs []int32, replicas int, d *TopicDecision) bool {
 	have := len(t.Partitions)
 	placed, problem := Place(img.Brokers(), len(epochs)-have, replicas, env.Rand)
 	if problem != "" {
@@ -164,7 +166,7 @@ func stageShadows(img *Image, env *Env, used map[PartitionID]bool, t *Topic, epo
 	return true
 }
 
-func updateShadow(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s SourceTopic, d *TopicDecision) {
+func updateMirror(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s SourceTopic, d *TopicDecision) {
 	next, count := *t, int32(len(t.Partitions))
 	next.Gone, next.Unsigned = false, s.Unsigned && t.Shards > 0
 	if s.History != nil {
@@ -175,13 +177,13 @@ func updateShadow(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s S
 		d.Result.fail(kerr.InvalidPartitions, "It has got more partitions at the source, which cannot be followed. Remove the link and add it again.")
 		return
 	case wider:
-		if !stageShadows(img, env, used, t, s.Epochs, min(len(t.Partitions[0].Replicas), len(img.Brokers())), d) {
+		if !stageMirrorPartitions(img, env, used, t, s.Epochs, min(len(t.Partitions[0].Replicas), len(img.Brokers())), d) {
 			return
 		}
 		count = int32(len(s.Epochs))
 	default:
 		next.Configs = ShadowConfigs(t, s.Configs)
-		if !checkShadowConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned && s.History == nil {
+		if !checkMirrorConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned && s.History == nil {
 			return
 		}
 		if err := env.Rules.checkChange(t.Configs, next.Configs); err != nil {

@@ -18,12 +18,12 @@ type Image struct {
 	// listing identifies the listing from which this image descends by events; nil for the empty image's.
 	listing *listing
 
-	changedAt  int64
-	decrees    decreeCountState
-	cluster    clusterState
-	controller controllerState
-	topics     smap[string, *Topic]
-	ids        smap[ID, *Topic]
+	changedAt    int64
+	fencedWrites fencedWriteCountState
+	cluster      clusterState
+	controller   controllerState
+	topics       smap[string, *Topic]
+	ids          smap[ID, *Topic]
 	// staged holds what is in the store but in no topic: partitions whose
 	// topic key is not written yet or already deleted.
 	staged   smap[ID, *stagedTopic]

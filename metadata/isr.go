@@ -204,5 +204,5 @@ func (p *Partition) withISR(ch ISRChange, r rules) *Partition {
 	next.Recovering = ch.Recovering
 	r.drained = ch.Drained
 	next.finishReassignment(p, r)
-	return next.settle(p, r)
+	return next.transition(p, r)
 }

@@ -160,7 +160,7 @@ func (p *Partition) chosen(next *Partition) *Partition {
 // noteBypassed is called when a leader is elected without proof that it has all committed records. A broker that is up and
 // could not report its log is bypassed like one that is away.
 func (next *Partition) noteBypassed(r rules) {
-	candidates, missing := next.survey(r)
+	candidates, missing := next.classifyReplicas(r)
 	away := without(next.Replicas, without(candidates, missing))
 	next.Bypassed = keep(append(without(next.Bypassed, away), away...), r.registered)
 }

@@ -29,7 +29,7 @@ func (p *Partition) cancelPartialCopies(r rules) *Partition {
 	next.moveTo(target, r)
 	next.finishReassignment(p, r)
 	next.dropPartialCopies(p, r)
-	return next.settle(p, r)
+	return next.transition(p, r)
 }
 
 // dropPartialCopies is for a cancelled move that cannot end yet, because it has to keep a complete replica. Its partial copies would

@@ -170,7 +170,7 @@ func (e *partitionEdits) elect(env *Env, kind ElectionType, topic string, n int3
 		}
 	default:
 		rules := e.img.rulesFor(env, t, n)
-		rules.unclean, rules.forced, rules.patience = true, true, nil
+		rules.unclean, rules.forced, rules.waitsForBroker = true, true, nil
 		next := p.reassess(rules)
 		if silent := p.silent(rules); next.Leader == NoLeader && len(silent) > 0 {
 			r.fail(kerr.EligibleLeadersNotAvailable, fmt.Sprintf("Brokers %v are up and did not say how far their logs go. Try again, or stop them.", silent))
@@ -269,7 +269,7 @@ func (p *Partition) reassign(target []int32, r rules) *Partition {
 	next := *p
 	next.moveTo(target, r)
 	next.finishReassignment(p, r)
-	return next.settle(p, r)
+	return next.transition(p, r)
 }
 
 // moveTo sets the target of a reassignment. An added replica that the target leaves out is in both
@@ -308,7 +308,7 @@ func (p *Partition) cancelReassignment(r rules, result *PartitionResult) *Partit
 		}
 		next.finishReassignment(p, r)
 		next.dropPartialCopies(p, r)
-		return next.settle(p, r)
+		return next.transition(p, r)
 	}
 	next.Replicas, next.ISR, next.Adding, next.Removing = without(next.Replicas, p.Adding), nil, nil, nil
 	next.LastKnownELR = without(p.LastKnownELR, p.Adding)
@@ -317,7 +317,7 @@ func (p *Partition) cancelReassignment(r rules, result *PartitionResult) *Partit
 			"Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", result.Topic, result.Partition))
 		return nil
 	}
-	return next.settle(p, r)
+	return next.transition(p, r)
 }
 
 // finishReassignment drops the replicas being removed, if canFinishReassignment. A leader in the

@@ -307,12 +307,12 @@ func DeleteTopics(img *Image, refs []TopicRef, maybeDone bool) []TopicDecision {
 			ids[ref.ID]++
 		}
 	}
-	answered := map[TopicRef]bool{}
+	hasResult := map[TopicRef]bool{}
 	for _, ref := range refs {
-		if answered[ref] {
+		if hasResult[ref] {
 			continue
 		}
-		answered[ref] = true
+		hasResult[ref] = true
 		d := TopicDecision{Result: TopicResult{Name: ref.Name, ID: ref.ID}}
 		r := &d.Result
 		noID := ref.ID == (ID{})
@@ -356,9 +356,9 @@ func deleteTopic(img *Image, ref TopicRef, maybeDone bool, d *TopicDecision) {
 		t = img.Topic(ref.Name)
 	}
 	switch {
-	case img.IsShadow(t) && !img.mayDeleteShadow(t):
+	case img.IsShadow(t) && !img.mayDeleteMirror(t):
 		d.Result.Name, d.Result.ID = t.Name, t.ID
-		d.Result.fail(img.refuseShadow(t))
+		d.Result.fail(img.rejectMirrorChange(t))
 	case t != nil:
 		d.Result.Name, d.Result.ID = t.Name, t.ID
 		if denial := img.TopicRules(t.Name).Denial(topicrule.Delete, t.Name); denial != "" {
@@ -425,7 +425,7 @@ func createPartitions(img *Image, env *Env, req NewPartitions, maybeDone bool, d
 	have := int32(len(t.Partitions))
 	switch {
 	case img.IsShadow(t):
-		r.fail(img.refuseShadow(t))
+		r.fail(img.rejectMirrorChange(t))
 		return
 	case IsInternal(t.Name) && req.Count > have:
 		r.fail(kerr.InvalidPartitions, fmt.Sprintf("Partitions cannot be added to %s: their number decides which partition "+

@@ -35,7 +35,7 @@ func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
 	if d.Result.Err != nil || d.Plan.Empty() {
 		return d
 	}
-	refuse := func(err *kerr.Error, message string) TopicDecision {
+	reject := func(err *kerr.Error, message string) TopicDecision {
 		d.Result.fail(err, message)
 		return TopicDecision{Result: d.Result}
 	}
@@ -47,7 +47,7 @@ func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
 			return found && img.active(broker) && img.Broker(broker).Epoch == epoch
 		})
 		if len(built) == 0 {
-			return refuse(kerr.BrokerNotAvailable, fmt.Sprintf("The brokers that built partition %d have stopped.", a.Partition))
+			return reject(kerr.BrokerNotAvailable, fmt.Sprintf("The brokers that built partition %d have stopped.", a.Partition))
 		}
 		p := newPartition(img, built)
 		// Only an empty partition begins at FirstLeaderEpoch itself.
@@ -60,12 +60,12 @@ func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
 	folders := map[ID]bool{}
 	for _, t := range u.Tiers {
 		if t.Key.Folder, folders[t.Folder] = t.Folder, true; !t.Key.valid() {
-			return refuse(kerr.InvalidRequest, "A tier key is invalid.")
+			return reject(kerr.InvalidRequest, "A tier key is invalid.")
 		}
 		d.Plan.Stage = append(d.Plan.Stage, PutTier(PartitionID{id, t.Partition}, t.Key, Unchecked))
 	}
 	if t := img.FolderUser(folders); t != nil {
-		return refuse(kerr.PolicyViolation, fmt.Sprintf("The topic '%s' uses the same tiered records.", t.Name))
+		return reject(kerr.PolicyViolation, fmt.Sprintf("The topic '%s' uses the same tiered records.", t.Name))
 	}
 	return d
 }

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	prefixCuts = "follow_cuts/"
-	// cutBuckets is how many keys share the cuts. A key for each partition would make the switch slow.
-	cutBuckets = 16
+	prefixCutoverOffsets = "follow_cuts/"
+	// cutoverBuckets is the number of keys that share the cutover offsets. A key for each partition would make the cutover
+	// slow.
+	cutoverBuckets = 16
 )
 
 // Cut is the offset up to which a partition has the source's records. What the source gets from there on are strays.
@@ -23,57 +24,58 @@ type Cut struct {
 	Start int64 `json:"-"`
 }
 
-type cutsRecord struct {
+type cutoverRecord struct {
 	V           int                        `json:"v"`
 	Cuts        map[textID]map[int32]int64 `json:"cuts"`
 	EpochsBelow map[textID]map[int32]int32 `json:"epochsBelow,omitempty"`
 }
 
-func (r cutsRecord) version() int { return r.V }
+func (r cutoverRecord) version() int { return r.V }
 
-func cutBucket(id PartitionID) int {
-	return int((uint32(id.Topic[len(id.Topic)-1]) + uint32(id.Partition)) % cutBuckets)
+func cutoverBucket(id PartitionID) int {
+	return int((uint32(id.Topic[len(id.Topic)-1]) + uint32(id.Partition)) % cutoverBuckets)
 }
 
-func cutBucketOf(key string) (int, bool) {
-	rest, isCuts := strings.CutPrefix(key, prefixCuts)
+func cutoverBucketOf(key string) (int, bool) {
+	rest, isCutoverKey := strings.CutPrefix(key, prefixCutoverOffsets)
 	n, err := strconv.Atoi(rest)
-	return n, isCuts && err == nil && n >= 0 && n < cutBuckets
+	return n, isCutoverKey && err == nil && n >= 0 && n < cutoverBuckets
 }
 
 // Cut returns the cut of a partition of the source. It is 0 for one that the switch did not know.
 func (i *Image) Cut(id PartitionID) int64 {
-	return i.follow.cuts[cutBucket(id)].Cuts[textID(id.Topic)][id.Partition]
+	return i.follow.cutoverOffsets[cutoverBucket(id)].Cuts[textID(id.Topic)][id.Partition]
 }
 
 // EpochAtCut returns the leader epoch of the last record before a partition's cut, or -1 if that is unknown.
 func (i *Image) EpochAtCut(id PartitionID) int32 {
-	return i.follow.cuts[cutBucket(id)].EpochsBelow[textID(id.Topic)][id.Partition] - 1
+	return i.follow.cutoverOffsets[cutoverBucket(id)].EpochsBelow[textID(id.Topic)][id.Partition] - 1
 }
 
-// Cuts returns all cuts above 0, in no order.
+// Cuts returns all cutover offsets above 0, in no order.
 func (i *Image) Cuts() []Cut {
-	cuts := []Cut{}
-	for _, bucket := range i.follow.cuts {
+	offsets := []Cut{}
+	for _, bucket := range i.follow.cutoverOffsets {
 		for topic, partitions := range bucket.Cuts {
 			for n, offset := range partitions {
-				cuts = append(cuts, Cut{PartitionID: PartitionID{ID(topic), n}, Offset: offset, EpochsBelow: bucket.EpochsBelow[topic][n]})
+				offsets = append(offsets, Cut{PartitionID: PartitionID{ID(topic), n}, Offset: offset, EpochsBelow: bucket.EpochsBelow[topic][n]})
 			}
 		}
 	}
-	return cuts
+	return offsets
 }
 
-// putCuts returns the changes after which the store has exactly these cuts. Of two for one partition the later counts.
-func putCuts(img *Image, cuts []Cut) (changes []Change) {
-	var next [cutBuckets]cutsRecord
-	for _, c := range cuts {
+// putCutoverOffsets returns the changes after which the store has exactly these cutover offsets. If a partition occurs
+// twice, the later entry counts.
+func putCutoverOffsets(img *Image, offsets []Cut) (changes []Change) {
+	var next [cutoverBuckets]cutoverRecord
+	for _, c := range offsets {
 		if c.Offset == 0 {
 			continue
 		}
-		r := &next[cutBucket(c.PartitionID)]
+		r := &next[cutoverBucket(c.PartitionID)]
 		if r.Cuts == nil {
-			*r = cutsRecord{V: 1, Cuts: map[textID]map[int32]int64{}, EpochsBelow: map[textID]map[int32]int32{}}
+			*r = cutoverRecord{V: 1, Cuts: map[textID]map[int32]int64{}, EpochsBelow: map[textID]map[int32]int32{}}
 		}
 		if r.Cuts[textID(c.Topic)] == nil {
 			r.Cuts[textID(c.Topic)], r.EpochsBelow[textID(c.Topic)] = map[int32]int64{}, map[int32]int32{}
@@ -81,8 +83,8 @@ func putCuts(img *Image, cuts []Cut) (changes []Change) {
 		r.Cuts[textID(c.Topic)][c.Partition], r.EpochsBelow[textID(c.Topic)][c.Partition] = c.Offset, c.EpochsBelow
 	}
 	for n, r := range next {
-		op := Op{Kind: OpPut, Key: prefixCuts + strconv.Itoa(n), Value: encode(r)}
-		if bytes.Equal(op.Value, encode(img.follow.cuts[n])) {
+		op := Op{Kind: OpPut, Key: prefixCutoverOffsets + strconv.Itoa(n), Value: encode(r)}
+		if bytes.Equal(op.Value, encode(img.follow.cutoverOffsets[n])) {
 			continue
 		}
 		if r.Cuts == nil {

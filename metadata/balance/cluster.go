@@ -142,8 +142,8 @@ func ObstacleKinds() []ObstacleKind {
 	return []ObstacleKind{TooFewBrokers, TooLittleRoom, NoLeader, Pinned, Reassigning, Outage, Stuck, Unlike, OutOfSync}
 }
 
-// noRoomMessage is the message of TooLittleRoom. It names the emptiest of the brokers that could otherwise take the replica.
-func noRoomMessage(b *Broker, reason Reason) string {
+// noSpaceMessage is the message of TooLittleRoom. It names the emptiest of the brokers that could otherwise take the replica.
+func noSpaceMessage(b *Broker, reason Reason) string {
 	none := "No other broker has room for the replica. "
 	if reason == ForReturn {
 		none = "The replica was healed, and its former broker has no room for it. "

@@ -130,18 +130,18 @@ func (b *broker) gapTo(other *broker) int64 {
 func (p *planner) swap(heavy, light *broker, on map[*broker][]replica) bool {
 	small, smallSize := -1, int64(0)
 	for i, r := range on[light] {
-		if (small < 0 || r.Size < smallSize) && p.mayGoTo(r, heavy) && r.keepsRacks(heavy) && p.hasRoom(heavy, r.Size) {
+		if (small < 0 || r.Size < smallSize) && p.mayGoTo(r, heavy) && r.keepsRacks(heavy) && p.hasSpace(heavy, r.Size) {
 			small, smallSize = i, r.Size
 		}
 	}
-	if small < 0 && p.hasRoom(heavy, 0) {
+	if small < 0 && p.hasSpace(heavy, 0) {
 		return false
 	}
 	gap := heavy.gapTo(light)
 	large, best := -1, gap/20 // less is not worth two moves
 	for i, r := range on[heavy] {
 		gain := r.Size - smallSize
-		if gain > best && gain <= gap/5*3 && p.mayGoTo(r, light) && r.keepsRacks(light) && p.hasRoom(light, r.Size) && p.staysLow(light, gain) {
+		if gain > best && gain <= gap/5*3 && p.mayGoTo(r, light) && r.keepsRacks(light) && p.hasSpace(light, r.Size) && p.staysLow(light, gain) {
 			large, best = i, gain
 		}
 	}

@@ -35,13 +35,13 @@ func (p *planner) raise(t *part) {
 	find := func(allowed func(*broker) bool) (to *broker) {
 		for others := 0; to == nil && others <= len(t.on); others++ {
 			to = receiver(p.staying, func(b *broker) bool {
-				return added.countOthersInRack(b.rack) == others && allowed(b) && p.hasRoom(b, t.Size)
+				return added.countOthersInRack(b.rack) == others && allowed(b) && p.hasSpace(b, t.Size)
 			})
 		}
 		return to
 	}
 	tolerable := func(b *broker) bool {
-		return added.isOpenTo(b) && (p.IgnoreDifferences || p.likeness.MayReplaceInTopic(b.ID, had[0].ID, t.Replicas, t.TopicConfigs))
+		return added.isOpenTo(b) && (p.IgnoreDifferences || p.settingsComparison.MayReplaceInTopic(b.ID, had[0].ID, t.Replicas, t.TopicConfigs))
 	}
 	for t.on = had; len(t.on) < t.Factor; {
 		to := find(func(b *broker) bool { return p.mayGoTo(added, b) })
@@ -54,7 +54,7 @@ func (p *planner) raise(t *part) {
 		}
 		switch first, unlike := (replica{t, 0}), find(added.isOpenTo); {
 		case unlike != nil:
-			p.blockWith(first, Unlike, p.likeness.describe(unlike.ID, t.Replicas)+" Give the brokers the same settings.")
+			p.blockWith(first, Unlike, p.settingsComparison.describe(unlike.ID, t.Replicas)+" Give the brokers the same settings.")
 		case find(func(b *broker) bool { return b.receives() && added.isNewTo(b) }) != nil:
 			p.block(first, Stuck)
 		default:

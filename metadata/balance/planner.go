@@ -61,8 +61,8 @@ type planner struct {
 	// openRacks says of each rack whether it has a staying broker that is not cordoned.
 	openRacks []bool
 	// racksUnknown is the result of whyRacksAreUnknown. If it is set, each broker without a rack counts as a rack of its own.
-	racksUnknown string
-	likeness     *Likeness
+	racksUnknown       string
+	settingsComparison *Likeness
 	// topics has the topics with the largest partitions first.
 	topics    [][]part
 	changes   int
@@ -125,11 +125,11 @@ func newPlanner(c Cluster, s Settings) *planner {
 		parts[i] = part{Partition: t, on: places[len(places)-len(t.Replicas):]}
 	}
 	p.topics = largestFirst(parts)
-	p.likeness = NewLikeness(c.Brokers, c.Agreed, func(id int32) int { return byID[id].count })
+	p.settingsComparison = NewLikeness(c.Brokers, c.Agreed, func(id int32) int { return byID[id].count })
 	for i := range parts {
-		parts[i].mixed = p.likeness.Mixed(parts[i].Replicas)
+		parts[i].mixed = p.settingsComparison.Mixed(parts[i].Replicas)
 	}
-	for _, d := range p.likeness.Differences() {
+	for _, d := range p.settingsComparison.Differences() {
 		byID[d.Broker].unlike = true
 	}
 	return p
@@ -239,10 +239,10 @@ func (b *broker) finallyUsed() int64 { return b.Used - b.Outgoing + b.gained - b
 // excess is how far the broker's disks together will be above the margin below the high mark.
 func (b *broker) excess() int64 { return b.finallyUsed() - b.mark(b.HighPercent-MarginPercent) }
 
-// hasRoom says whether a broker can take a replica even if all moves to the broker run before any move from it.
-func (p *planner) hasRoom(b *broker, size int64) bool { return p.hasRoomUpTo(b, size, b.HighPercent) }
+// hasSpace reports whether a broker can take a replica, even if all moves to the broker run before any move from it.
+func (p *planner) hasSpace(b *broker, size int64) bool { return p.hasSpaceUpTo(b, size, b.HighPercent) }
 
-func (p *planner) hasRoomUpTo(b *broker, size int64, percent int) bool {
+func (p *planner) hasSpaceUpTo(b *broker, size int64, percent int) bool {
 	onOneDisk := b.LargestRoom
 	if percent > b.HighPercent {
 		onOneDisk = cmp.Or(b.DrainRoom, b.LargestRoom+b.mark(percent-b.HighPercent))

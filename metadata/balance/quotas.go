@@ -30,15 +30,15 @@ func (p *planner) setQuotas() {
 		}
 	}
 	p.limitSmallRacks(byRack, least)
-	room := make([]int, len(byRack))
+	rackCapacity := make([]int, len(byRack))
 	for rack, brokers := range byRack {
-		room[rack] = forced
+		rackCapacity[rack] = forced
 		for factor, n := range byFactor {
-			room[rack] += n * min(max(1, factor-racks+1), len(brokers))
+			rackCapacity[rack] += n * min(max(1, factor-racks+1), len(brokers))
 		}
-		left -= deal(brokers, least, room)
+		left -= deal(brokers, least, rackCapacity)
 	}
-	deal(p.staying, left, room)
+	deal(p.staying, left, rackCapacity)
 
 	total := 0
 	for _, b := range p.staying {
@@ -75,18 +75,19 @@ func (p *planner) reserveFixed() (byFactor []int, forced int, bytes int64) {
 	return byFactor, forced, bytes
 }
 
-// deal raises the quotas of brokers by n in all, one at a time, and returns how far it got. room is what each rack can still take.
-func deal(brokers []*broker, n int, room []int) (dealt int) {
+// deal raises the quotas of brokers by n in all, one at a time, and returns how far it got. rackCapacity is what each rack
+// can still take.
+func deal(brokers []*broker, n int, rackCapacity []int) (dealt int) {
 	next := append(byNeed(nil), brokers...)
 	heap.Init(&next)
 	for dealt < n && len(next) > 0 {
 		b := next[0]
-		if b.quota >= b.limit || room[b.rack] <= 0 {
+		if b.quota >= b.limit || rackCapacity[b.rack] <= 0 {
 			heap.Pop(&next)
 			continue
 		}
 		b.quota++
-		room[b.rack]--
+		rackCapacity[b.rack]--
 		dealt++
 		heap.Fix(&next, 0)
 	}

@@ -32,7 +32,7 @@ func (p *planner) replace(r replica, reason Reason) {
 		for _, limitOf := range []Reason{ForHealing, reason} { // the high mark first
 			for others := 0; to == nil && others < len(r.on); others++ {
 				to = receiver(p.staying, func(b *broker) bool {
-					return r.countOthersInRack(b.rack) == others && (anyRack || r.keepsRacks(b)) && allowed(b) && p.hasRoomUpTo(b, r.Size, b.LimitPercent(limitOf))
+					return r.countOthersInRack(b.rack) == others && (anyRack || r.keepsRacks(b)) && allowed(b) && p.hasSpaceUpTo(b, r.Size, b.LimitPercent(limitOf))
 				})
 			}
 		}
@@ -41,7 +41,7 @@ func (p *planner) replace(r replica, reason Reason) {
 	to := find(func(b *broker) bool { return p.mayGoTo(r, b) })
 	if to == nil {
 		to = find(func(b *broker) bool {
-			return r.isOpenTo(b) && p.likeness.MayReplaceInTopic(b.ID, r.on[r.at].ID, r.Replicas, r.TopicConfigs)
+			return r.isOpenTo(b) && p.settingsComparison.MayReplaceInTopic(b.ID, r.on[r.at].ID, r.Replicas, r.TopicConfigs)
 		})
 	}
 	if to != nil {
@@ -54,7 +54,7 @@ func (p *planner) replace(r replica, reason Reason) {
 	case unlike != nil && p.IgnoreDifferences:
 		p.moveInTopic(r, unlike, reason)
 	case unlike != nil:
-		p.blockWith(r, Unlike, p.likeness.describe(unlike.ID, r.Replicas)+
+		p.blockWith(r, Unlike, p.settingsComparison.describe(unlike.ID, r.Replicas)+
 			" Give the brokers the same settings, or set balancer.ignore.differences=true to drain and heal regardless.")
 	case find(func(b *broker) bool { return b.receives() && r.isNewTo(b) }) != nil:
 		p.block(r, Stuck)
@@ -65,7 +65,7 @@ func (p *planner) replace(r replica, reason Reason) {
 
 // demoteUnlike puts all unlike brokers at the end of a list to which replace has added one, so that they lead last.
 func (p *planner) demoteUnlike() {
-	if p.likeness.uniform {
+	if p.settingsComparison.uniform {
 		return
 	}
 	p.eachPartition(false, func(t *part) {
@@ -95,9 +95,9 @@ func (p *planner) undoHealing() {
 			case !r.isOpenTo(to):
 				p.block(r, Stuck)
 			case !p.suits(to, t):
-				p.blockWith(r, Unlike, p.likeness.describe(to.ID, t.Replicas)+" Healed replicas return to the broker when it has the same settings.")
-			case !p.hasRoom(to, t.Size) || !p.staysLow(to, t.Size):
-				p.blockWith(r, TooLittleRoom, noRoomMessage(&to.Broker, ForReturn))
+				p.blockWith(r, Unlike, p.settingsComparison.describe(to.ID, t.Replicas)+" Healed replicas return to the broker when it has the same settings.")
+			case !p.hasSpace(to, t.Size) || !p.staysLow(to, t.Size):
+				p.blockWith(r, TooLittleRoom, noSpaceMessage(&to.Broker, ForReturn))
 			default:
 				p.moveInTopic(r, to, ForReturn)
 			}
@@ -118,15 +118,15 @@ func (p *planner) blockForLackOfPlace(r replica, reason Reason, anyRack bool) {
 	case emptiest == nil:
 		p.block(r, TooFewBrokers)
 	case reason == ForSpace && !p.suits(emptiest, r.part):
-		p.blockWith(r, Unlike, p.likeness.describe(emptiest.ID, r.Replicas)+" Give the brokers the same settings.")
+		p.blockWith(r, Unlike, p.settingsComparison.describe(emptiest.ID, r.Replicas)+" Give the brokers the same settings.")
 	default:
-		p.blockWith(r, TooLittleRoom, noRoomMessage(&emptiest.Broker, reason))
+		p.blockWith(r, TooLittleRoom, noSpaceMessage(&emptiest.Broker, reason))
 	}
 }
 
 // accepts says whether a broker can take a replica that does not have to move, and would not have to give it back.
 func (p *planner) accepts(b *broker, r replica) bool {
-	return p.mayGoTo(r, b) && r.keepsRacks(b) && p.hasRoom(b, r.Size) && p.staysLow(b, r.Size)
+	return p.mayGoTo(r, b) && r.keepsRacks(b) && p.hasSpace(b, r.Size) && p.staysLow(b, r.Size)
 }
 
 // makeSpace takes brokers with a disk above the high mark down to the margin below it.

@@ -251,4 +251,4 @@ func (l *Likeness) Differences() (all []Difference) {
 }
 
 // suits says whether a broker may get a replica or the leadership of a partition.
-func (p *planner) suits(b *broker, t *part) bool { return p.likeness.Suits(b.ID, t.Replicas) }
+func (p *planner) suits(b *broker, t *part) bool { return p.settingsComparison.Suits(b.ID, t.Replicas) }

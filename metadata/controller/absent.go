@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// answerTime is what a broker whose session ended has to say that it is there. A new
-	// controller first has to connect and authenticate, which takes several round trips.
-	answerTime = 500 * time.Millisecond
+	// livenessTimeout is how long a broker whose session has ended gets to show that it is alive. A new controller first has
+	// to connect and authenticate, which takes several round trips.
+	livenessTimeout = 500 * time.Millisecond
 	// returnTime is what one that said so has to begin another session, counted from the
 	// end of the former.
 	returnTime = time.Second
@@ -55,11 +55,11 @@ func (c *Controller) awaitsReturn(img *metadata.Image, id int32) bool {
 // awaitReturn lasts as long as there is hope for a broker.
 func (c *Controller) awaitReturn(id int32) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(c.ctx, answerTime)
+	ctx, cancel := context.WithTimeout(c.ctx, livenessTimeout)
 	defer cancel()
 	// Every node has applied revision 0. One that refuses to say so is there, too.
-	var refused *kerr.Error
-	if _, err := appliedCall.Ask(ctx, c.calls, id, appliedArgs{}); err != nil && !errors.As(err, &refused) {
+	var rejection *kerr.Error
+	if _, err := appliedCall.Ask(ctx, c.calls, id, appliedArgs{}); err != nil && !errors.As(err, &rejection) {
 		return
 	}
 	c.log.Info().Int32("broker", id).Msg("a broker lost its session but still responds; waiting for it to start a new session")

@@ -57,7 +57,7 @@ func TestSessionThatTheStoreEnded(t *testing.T) {
 			synctest.Wait()
 		}
 		hang(3)
-		if took := fencedAfter(3, end("3")); took != answerTime {
+		if took := fencedAfter(3, end("3")); took != livenessTimeout {
 			t.Errorf("a broker that hangs was fenced after %v", took)
 		}
 		// One that is known to be gone is not waited for.

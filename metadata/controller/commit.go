@@ -32,7 +32,7 @@ func (c *Controller) carryOut(img *metadata.Image, plans []metadata.Plan, interr
 		if revision != 0 && interrupted != nil && interrupted() {
 			return errConflict
 		}
-		revision, err = c.decree(img, guards, changes)
+		revision, err = c.fencedWrite(img, guards, changes)
 		return err
 	}
 	flush := func() (err error) {
@@ -149,7 +149,7 @@ func (c *Controller) commitAll(img *metadata.Image, changes []metadata.Change) (
 	if len(changes) == 0 {
 		return img, nil
 	}
-	if img.Revision >= c.lastDecree {
+	if img.Revision >= c.lastFencedWrite {
 		// Only fenced writes change partitions, and the first write here succeeds only if img shows all
 		// of them (metadata.Decree). Comparing each partition too would make etcd read all of them.
 		for i := range changes {
@@ -159,7 +159,7 @@ func (c *Controller) commitAll(img *metadata.Image, changes []metadata.Change) (
 	var revision int64
 	for _, batch := range split(c.opts.Store.Limits(), changes) {
 		var err error
-		if revision, err = c.decree(img, nil, batch); err != nil {
+		if revision, err = c.fencedWrite(img, nil, batch); err != nil {
 			return img, err
 		}
 	}
@@ -176,12 +176,12 @@ func (c *Controller) commit(img *metadata.Image, changes []metadata.Change) (*me
 	return c.awaitRevision(revision)
 }
 
-// decree writes changes as controller, in one transaction, and returns its revision.
-func (c *Controller) decree(img *metadata.Image, guards []metadata.Compare, changes []metadata.Change) (int64, error) {
+// fencedWrite writes changes as the active controller, in one transaction, and returns the transaction's revision.
+func (c *Controller) fencedWrite(img *metadata.Image, guards []metadata.Compare, changes []metadata.Change) (int64, error) {
 	number := max(img.DecreeCount(), c.lastNumber) + 1
-	revision, err := c.write(img, metadata.NumberedDecree(img, c.session.fence, c.lastDecree, number, guards, changes))
+	revision, err := c.write(img, metadata.NumberedDecree(img, c.session.fence, c.lastFencedWrite, number, guards, changes))
 	if err == nil {
-		c.lastDecree, c.lastNumber = revision, number
+		c.lastFencedWrite, c.lastNumber = revision, number
 	}
 	return revision, err
 }
@@ -193,13 +193,13 @@ func (c *Controller) write(img *metadata.Image, txn metadata.Txn) (int64, error)
 	timeout := max(c.txnTimeout, minTxnTimeout+time.Duration(len(txn.Then))*opTimeout)
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	c.unansweredSince.CompareAndSwap(nil, new(time.Now()))
+	c.writePendingSince.CompareAndSwap(nil, new(time.Now()))
 	result, err := c.opts.Store.Txn(ctx, txn)
 	if err == nil {
 		c.txnTimeout = 0
 	}
 	if err == nil || ctx.Err() == nil && !errors.Is(err, metadata.ErrUnavailable) && !errors.Is(err, metadata.ErrLeaderChanged) {
-		c.unansweredSince.Store(nil)
+		c.writePendingSince.Store(nil)
 	}
 	switch {
 	case err != nil:
@@ -209,9 +209,9 @@ func (c *Controller) write(img *metadata.Image, txn metadata.Txn) (int64, error)
 		return 0, fmt.Errorf("write metadata: %w", err)
 	case !result.Succeeded:
 		c.log.Debug().Str("key", txn.Then[0].Key).Int64("revision", base).Msg("metadata changed meanwhile")
-		return 0, c.awaitNews(base)
+		return 0, c.awaitNewerImage(base)
 	}
-	c.noteRoom()
+	c.noteWritable()
 	c.lastWrite = result.Revision
 	return result.Revision, nil
 }
@@ -222,10 +222,10 @@ func (c *Controller) awaitRevision(revision int64) (*metadata.Image, error) {
 	return c.newest.load(), err
 }
 
-// awaitNews returns errConflict when the image is newer than revision base: what
-// a conflict was with must come. It does not wait for ever, since a conflict
-// with a write of ours whose answer was lost may already be in the image.
-func (c *Controller) awaitNews(base int64) error {
+// awaitNewerImage returns errConflict when the image is newer than revision base, because the write that caused a conflict
+// must arrive first. The wait is limited, because the conflict may be with a write of this controller whose response was
+// lost, and which is already in the image.
+func (c *Controller) awaitNewerImage(base int64) error {
 	ctx, cancel := context.WithTimeout(c.ctx, c.retryDelay)
 	defer cancel()
 	err := c.newest.awaitRevision(ctx, base+1)

@@ -26,47 +26,47 @@ func validatedByAsker(r metadata.ConfigResource) bool {
 // AlterConfigs changes the configs of topics, brokers, groups and client metrics
 // subscriptions. Those of brokers and groups are validated by this node's settings.
 func (c *Controller) AlterConfigs(ctx context.Context, alterations []metadata.ConfigAlteration, validateOnly bool) (results []metadata.ConfigResult) {
-	answers := c.refusedConfigs(alterations)
-	if len(answers) > 0 && c.CatchUp(ctx) == nil {
-		answers = c.refusedConfigs(alterations) // they may need a change that was just made through another node
+	byResource := c.rejectedConfigs(alterations)
+	if len(byResource) > 0 && c.CatchUp(ctx) == nil {
+		byResource = c.rejectedConfigs(alterations) // they may need a change that was just made through another node
 	}
 	ruleOps := topicRuleOps(alterations)
 	if problem := c.mixedVersionProblem(ctx, ruleOps); problem != "" {
-		answers[allBrokers] = metadata.ConfigResult{Resource: allBrokers, Err: kerr.InvalidRequest, Message: problem}
+		byResource[allBrokers] = metadata.ConfigResult{Resource: allBrokers, Err: kerr.InvalidRequest, Message: problem}
 	}
-	rest := slices.DeleteFunc(slices.Clone(alterations), func(a metadata.ConfigAlteration) bool { return answers[a.Resource].Err != nil })
+	rest := slices.DeleteFunc(slices.Clone(alterations), func(a metadata.ConfigAlteration) bool { return byResource[a.Resource].Err != nil })
 	if len(rest) > 0 {
 		decided, err := opAlterConfigs.do(ctx, c, alterConfigsArgs{rest, validateOnly, true})
 		for _, a := range rest {
 			// A resource that the controller's answer does not name is no success.
-			answers[a.Resource] = metadata.ConfigResult{Resource: a.Resource, Err: cmp.Or[error](err, kerr.InvalidRequest)}
+			byResource[a.Resource] = metadata.ConfigResult{Resource: a.Resource, Err: cmp.Or[error](err, kerr.InvalidRequest)}
 		}
 		for _, r := range decided {
-			answers[r.Resource] = r
+			byResource[r.Resource] = r
 		}
 	}
-	if len(ruleOps) > 0 && answers[allBrokers].Err == nil && !validateOnly {
+	if len(ruleOps) > 0 && byResource[allBrokers].Err == nil && !validateOnly {
 		c.AwaitApplied(ctx, c.Image().ChangedAt()) // each leader checks purges against its own image
 	}
 	for _, a := range alterations {
-		if r, first := answers[a.Resource]; first {
+		if r, first := byResource[a.Resource]; first {
 			results = append(results, r)
-			delete(answers, a.Resource)
+			delete(byResource, a.Resource)
 		}
 	}
 	return results
 }
 
-// refusedConfigs are the alterations that do not fit this node's settings.
-func (c *Controller) refusedConfigs(alterations []metadata.ConfigAlteration) map[metadata.ConfigResource]metadata.ConfigResult {
+// rejectedConfigs returns the results of the alterations that do not fit this node's settings.
+func (c *Controller) rejectedConfigs(alterations []metadata.ConfigAlteration) map[metadata.ConfigResource]metadata.ConfigResult {
 	own := slices.DeleteFunc(slices.Clone(alterations), func(a metadata.ConfigAlteration) bool { return !validatedByAsker(a.Resource) })
-	refused := map[metadata.ConfigResource]metadata.ConfigResult{}
+	rejected := map[metadata.ConfigResource]metadata.ConfigResult{}
 	for _, d := range metadata.AlterConfigs(c.Image(), &metadata.Env{Rules: c.opts.Rules}, own) {
 		if d.Result.Err != nil {
-			refused[d.Result.Resource] = d.Result
+			rejected[d.Result.Resource] = d.Result
 		}
 	}
-	return refused
+	return rejected
 }
 
 var opAlterConfigs = define("AlterConfigs", func(s state, a alterConfigsArgs) (results []metadata.ConfigResult, plans []metadata.Plan) {

@@ -23,7 +23,7 @@ func (c *Controller) confirm(img *metadata.Image) error {
 		return fmt.Errorf("confirm metadata: %w", err)
 	}
 	if len(kvs) > 0 && kvs[0].ModRevision > img.Revision {
-		return c.awaitNews(img.Revision)
+		return c.awaitNewerImage(img.Revision)
 	}
 	return nil
 }

@@ -172,8 +172,8 @@ type Controller struct {
 	probing atomic.Bool
 	// reopen holds a token after ReopenWatch.
 	reopen chan struct{}
-	// unansweredSince is when the decision loop began the first write to which the store has not responded.
-	unansweredSince atomic.Pointer[time.Time]
+	// writePendingSince is when the decision loop began the first write to which the store has not responded.
+	writePendingSince atomic.Pointer[time.Time]
 
 	// wake holds a token when the decision loop may have something to do.
 	wake chan struct{}
@@ -190,12 +190,12 @@ type Controller struct {
 	tooOld map[int32]metadata.ID
 	// rebalance says that it is time to look for preferred leaders, rebalanceIn when
 	// that has been done, in how long it will be again; see giveBack.
-	rebalance             bool
-	rebalanceIn           time.Duration
-	arrivals              arrivals
-	inquiry               inquiry
-	lastWrite, lastDecree int64
-	// lastNumber is the number of the decree at lastDecree.
+	rebalance                  bool
+	rebalanceIn                time.Duration
+	arrivals                   arrivals
+	inquiry                    inquiry
+	lastWrite, lastFencedWrite int64
+	// lastNumber is the number of the fenced write at revision lastFencedWrite.
 	lastNumber int64
 	// txnTimeout is what the next transaction gets; see minTxnTimeout.
 	txnTimeout time.Duration
@@ -413,14 +413,14 @@ func (c *Controller) ControlledShutdown(ctx context.Context) error {
 	c.signal()
 	id := c.opts.NodeID
 	var handedOver int64
-	answered, stop := c.whileAnswered(ctx)
+	storeCtx, stop := c.whileStoreResponds(ctx)
 	defer stop()
-	err := c.Await(answered, func(img *metadata.Image) bool {
+	err := c.Await(storeCtx, func(img *metadata.Image) bool {
 		handedOver = img.ChangedAt()
 		return img.Standing(id, c.opts.Incarnation) != metadata.Serving && !img.Leads(id)
 	})
 	if err != nil {
-		if cause := context.Cause(answered); cause != nil {
+		if cause := context.Cause(storeCtx); cause != nil {
 			return cause // says more
 		}
 		return err
@@ -435,23 +435,23 @@ const (
 	// storeSilence is how long a store that does not answer may be electing a leader:
 	// several times what that takes on a machine that is busy.
 	storeSilence = 3 * time.Second
-	// storeAnswer is what one answer may take: members that lose their leader forget
-	// what they were asked. storeLook is the time between two questions.
-	storeAnswer = time.Second
-	storeLook   = 250 * time.Millisecond
+	// storeRequestTimeout limits one request to the store, because members that lose their leader drop their pending
+	// requests. storeLook is the time between two requests.
+	storeRequestTimeout = time.Second
+	storeLook           = 250 * time.Millisecond
 )
 
 var errNoStore = errors.New("controller: the metadata store does not respond, or is full")
 
-// whileAnswered returns a context that ends, with errNoStore as its cause, when the
-// store has not answered for storeSilence, or is full. Stop ends what it runs.
-func (c *Controller) whileAnswered(ctx context.Context) (answered context.Context, stop func()) {
-	answered, cancel := context.WithCancelCause(ctx)
+// whileStoreResponds returns a context that ends, with errNoStore as its cause, when the store has not responded for
+// storeSilence, or is full. stop ends the goroutine that watches the store.
+func (c *Controller) whileStoreResponds(ctx context.Context) (storeCtx context.Context, stop func()) {
+	storeCtx, cancel := context.WithCancelCause(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		last := time.Now()
-		for answered.Err() == nil {
-			short, done := context.WithTimeout(answered, storeAnswer)
+		for storeCtx.Err() == nil {
+			short, done := context.WithTimeout(storeCtx, storeRequestTimeout)
 			_, _, err := c.opts.Store.Get(short, metadata.ClusterKey)
 			done()
 			if err == nil && !c.full.Load() {
@@ -459,10 +459,10 @@ func (c *Controller) whileAnswered(ctx context.Context) (answered context.Contex
 			} else if time.Since(last) >= storeSilence {
 				cancel(errNoStore)
 			}
-			_ = backoff.Sleep(answered, storeLook)
+			_ = backoff.Sleep(storeCtx, storeLook)
 		}
 	})
-	return answered, func() { cancel(nil); wg.Wait() }
+	return storeCtx, func() { cancel(nil); wg.Wait() }
 }
 
 // Close ends the controller's goroutines and gives up its session, so that

@@ -42,8 +42,8 @@ type request struct {
 	attempted bool
 	// elects says that the plans change what elections depend on.
 	elects bool
-	// refused requests have been answered with an error.
-	refused bool
+	// rejected says that the request has got an error as its response.
+	rejected bool
 }
 
 // decided is what became of a request: an error, or the revision of an image that
@@ -96,7 +96,7 @@ func (c *Controller) takeQueue() []*request {
 
 // putBack returns requests that were not answered to the head of the queue.
 func (c *Controller) putBack(rs []*request) {
-	rs = slices.DeleteFunc(slices.Clone(rs), func(r *request) bool { return r.refused })
+	rs = slices.DeleteFunc(slices.Clone(rs), func(r *request) bool { return r.rejected })
 	if len(rs) == 0 {
 		return
 	}
@@ -141,7 +141,7 @@ func (c *Controller) decisionLoop() {
 		}
 		err := c.turn()
 		if err == nil {
-			c.unansweredSince.Store(nil) // a write that timed out is no longer needed
+			c.writePendingSince.Store(nil) // a write that timed out is no longer needed
 		}
 		if c.rebalanceIn > 0 {
 			timer.Reset(c.rebalanceIn)
@@ -207,7 +207,7 @@ func (c *Controller) turn() error {
 		if c.rebalance {
 			c.rebalance, c.rebalanceIn = false, c.opts.RebalanceInterval
 		}
-		return c.refuseQueue(img)
+		return c.rejectQueue(img)
 	}
 	if img, err = c.tendBrokers(img); err != nil {
 		return err
@@ -270,7 +270,7 @@ func (c *Controller) tendBrokers(img *metadata.Image) (*metadata.Image, error) {
 	for {
 		c.forgetReturned(img)
 		c.inquiry.forgetElected(img)
-		if c.inquiry.news(time.Now()) {
+		if c.inquiry.takeDue(time.Now()) {
 			c.swept = sweepState{}
 		}
 		if swept, changed := c.isSwept(img); !swept {
@@ -308,9 +308,9 @@ func (c *Controller) isSwept(img *metadata.Image) (swept bool, changed []int32) 
 	return len(changed) == 0, changed
 }
 
-// refuseQueue answers requests that another node must decide on. Without any
-// controller they stay: soon there will be one.
-func (c *Controller) refuseQueue(img *metadata.Image) error {
+// rejectQueue rejects the requests that another node must decide. While there is no controller, the requests stay in the
+// queue, because there will soon be one.
+func (c *Controller) rejectQueue(img *metadata.Image) error {
 	if img.ControllerID() < 0 {
 		return nil
 	}
@@ -380,7 +380,7 @@ func (c *Controller) serveQueue(img *metadata.Image) error {
 			return err
 		}
 		for _, r := range round {
-			if !r.refused {
+			if !r.rejected {
 				r.done <- decided{revision: img.ChangedAt()}
 			}
 		}
@@ -406,11 +406,11 @@ func (c *Controller) decideRound(img *metadata.Image, queue []*request) (round, 
 			return round, queue[i:], plans, nil
 		}
 		if c.tooLarge(made) {
-			r.refused = true
+			r.rejected = true
 			r.done <- decided{err: kerr.PolicyViolation}
 			made = nil
 		} else if c.exceedsQuota(made) {
-			r.refused = true
+			r.rejected = true
 			r.done <- decided{err: errOverQuota}
 			made = nil
 		}

@@ -26,9 +26,9 @@ func (c *Controller) recoveryWait(missing int32, up []int32) bool {
 	return c.waitsUntil(since.Add(c.opts.RecoveryTimeout))
 }
 
-// patience implements metadata.Env.Patience. A broker that just left may be restarting, and when all
-// brokers start, the first must not decide alone. So both get as long as a session lasts.
-func (c *Controller) patience(missing int32, up []int32) bool {
+// waitsForBroker implements metadata.Env.Patience. A broker that has just left may be restarting, and when all brokers
+// start, the first must not decide alone. So the election waits for one session timeout in both cases.
+func (c *Controller) waitsForBroker(missing int32, up []int32) bool {
 	at, known := c.arrivals[missing]
 	if !known {
 		return false

@@ -52,12 +52,12 @@ const firstAsideTimeout = 100 * time.Millisecond
 // writeAside commits the plan for the newest image, until that succeeds or the plan is empty. It returns a
 // revision that shows the change, or 0 if no attempt can have made it.
 func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) metadata.Plan) (int64, error) {
-	unanswered := false
+	noResponse := false
 	for attempt := 0; ; attempt++ {
 		img := c.newest.load()
 		p := plan(img)
 		if p.Empty() {
-			if unanswered {
+			if noResponse {
 				return img.ChangedAt(), nil
 			}
 			return 0, nil
@@ -68,7 +68,7 @@ func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) 
 		result, err := c.opts.Store.Txn(short, metadata.TxnOf(p.Guard, p.Commit))
 		timedOut := short.Err() != nil // the embedded etcd reports that as ErrUnavailable
 		cancel()
-		unanswered = unanswered || err != nil
+		noResponse = noResponse || err != nil
 		switch {
 		case err == nil && result.Succeeded:
 			return result.Revision, nil
@@ -78,7 +78,7 @@ func (c *Controller) writeAside(ctx context.Context, plan func(*metadata.Image) 
 			continue
 		}
 		// Somebody was faster, and this node's watch may hang at the failed process.
-		if _ = c.awaitNews(img.Revision); err == nil && c.newest.load() == img {
+		if _ = c.awaitNewerImage(img.Revision); err == nil && c.newest.load() == img {
 			c.ReopenWatch()
 		}
 	}
@@ -108,7 +108,7 @@ func (c *Controller) standsAside(img *metadata.Image) bool {
 // WriteStalls says whether the store has not responded to the writes of the decision loop for limit; 0 is no limit.
 // A broker with a stalled log directory does not wait that long again: the store's member is probably on the same disk.
 func (c *Controller) WriteStalls(limit time.Duration) bool {
-	since := c.unansweredSince.Load()
+	since := c.writePendingSince.Load()
 	if since == nil || limit == 0 {
 		return false
 	}

@@ -23,8 +23,8 @@ type changeLinkArgs struct {
 }
 
 // ChangeLink replaces the link. See metadata.ChangeLink.
-func (c *Controller) ChangeLink(ctx context.Context, next metadata.Link, cuts []metadata.Cut) (metadata.Outcome, error) {
-	return one(opChangeLink.do(ctx, c, changeLinkArgs{next, cuts}))
+func (c *Controller) ChangeLink(ctx context.Context, next metadata.Link, cutoverOffsets []metadata.Cut) (metadata.Outcome, error) {
+	return one(opChangeLink.do(ctx, c, changeLinkArgs{next, cutoverOffsets}))
 }
 
 var opChangeLink = define("ChangeLink", func(s state, a changeLinkArgs) ([]metadata.Outcome, []metadata.Plan) {
@@ -45,7 +45,7 @@ var opRemoveLink = define("RemoveLink", func(s state, a removeLinkArgs) ([]metad
 	return outcomeOf(metadata.RemoveLink(s.img, a.ID, a.State))
 }, same)
 
-type syncShadowsArgs struct {
+type syncMirrorsArgs struct {
 	Link   string                 `json:"Link"`
 	Topics []metadata.SourceTopic `json:"Topics"`
 	Asking Settings               `json:"Asking"`
@@ -53,10 +53,10 @@ type syncShadowsArgs struct {
 
 // SyncShadows makes shadows what the source's topics are. See metadata.SyncShadows.
 func (c *Controller) SyncShadows(ctx context.Context, link string, topics []metadata.SourceTopic) ([]metadata.TopicResult, error) {
-	return opSyncShadows.do(ctx, c, syncShadowsArgs{link, topics, c.opts.Settings})
+	return opSyncMirrors.do(ctx, c, syncMirrorsArgs{link, topics, c.opts.Settings})
 }
 
-var opSyncShadows = define("SyncShadows", func(s state, a syncShadowsArgs) ([]metadata.TopicResult, []metadata.Plan) {
+var opSyncMirrors = define("SyncShadows", func(s state, a syncMirrorsArgs) ([]metadata.TopicResult, []metadata.Plan) {
 	return perTopic(metadata.SyncShadows(s.img, s.envOf(a.Asking), a.Link, a.Topics), false)
 }, same).electing(always) // by min.insync.replicas and unclean.leader.election.enable
 

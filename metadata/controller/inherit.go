@@ -51,7 +51,7 @@ func Inherit(ctx context.Context, store metadata.Store, l *Legacy, log zerolog.L
 		switch {
 		case chosen == nil:
 			var waits bool
-			if waits, err = settle(ctx, store, l.Claim, claims); waits {
+			if waits, err = chooseClaim(ctx, store, l.Claim, claims); waits {
 				tell("imported metadata: waiting for what a majority of the controllers has")
 				_ = backoff.Sleep(ctx, askAgainAfter)
 			}
@@ -73,8 +73,9 @@ func Inherit(ctx context.Context, store metadata.Store, l *Legacy, log zerolog.L
 	}
 }
 
-// settle says what this controller has, and chooses once enough have said it. It tells whether others have to come first.
-func settle(ctx context.Context, store metadata.Store, own metadata.Claim, claims []metadata.Claim) (waits bool, err error) {
+// chooseClaim stores this controller's claim, and chooses the best claim once enough controllers have stored theirs. It
+// reports whether this controller has to wait for others.
+func chooseClaim(ctx context.Context, store metadata.Store, own metadata.Claim, claims []metadata.Claim) (waits bool, err error) {
 	if !slices.ContainsFunc(claims, func(c metadata.Claim) bool { return c.Node == own.Node && c.Same(own) }) {
 		_, err := store.Txn(ctx, metadata.Stake(own))
 		return false, err

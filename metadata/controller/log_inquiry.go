@@ -60,13 +60,13 @@ func (q *inquiry) dueLocked(now time.Time) bool {
 	return q.heard || !q.again.IsZero() && !now.Before(q.again)
 }
 
-// news is due for a caller that then holds those elections.
-func (q *inquiry) news(now time.Time) bool {
+// takeDue reports the same as due, for a caller that then holds those elections.
+func (q *inquiry) takeDue(now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	news := q.dueLocked(now)
+	due := q.dueLocked(now)
 	q.heard = false
-	return news
+	return due
 }
 
 // open says whether elections wait for what a broker says, or for one that is not up.
@@ -82,7 +82,7 @@ func (c *Controller) envFor(img *metadata.Image, changed []int32) *metadata.Env 
 	c.arrivals.note(img.Brokers(), time.Now()) // some may have come in this turn
 	c.inquiry.again = time.Time{}
 	env := c.env
-	env.Patience, env.RecoveryWait = c.patience, c.recoveryWait
+	env.Patience, env.RecoveryWait = c.waitsForBroker, c.recoveryWait
 	env.LogEnds, env.LogEpochs = c.inquiry.ends(img, metadata.UncleanElectionsOn(img, &env, false, changed...), func(b *metadata.Broker, t *testimony, missing []metadata.PartitionID) {
 		c.wg.Go(func() { c.hear(b, t, missing) })
 	})
@@ -231,7 +231,7 @@ func (c *Controller) logEndsOf(ctx context.Context, broker int32, partitions []m
 func (c *Controller) askLogEnds(ctx context.Context, broker int32, args logEndsArgs) ([]ReplicaEnd, error) {
 	switch {
 	case broker == c.opts.NodeID:
-		return c.answerLogEnds(ctx, args)
+		return c.handleLogEnds(ctx, args)
 	case c.opts.Call == nil:
 		return nil, kerr.UnsupportedVersion
 	}

@@ -33,8 +33,8 @@ type appliedArgs struct {
 	Revision int64 `json:"Revision"`
 }
 
-// answerApplied answers once this node's subscribers have applied a revision.
-func (c *Controller) answerApplied(ctx context.Context, a appliedArgs) (bool, error) {
+// handleApplied responds once this node's subscribers have applied a revision.
+func (c *Controller) handleApplied(ctx context.Context, a appliedArgs) (bool, error) {
 	if err := c.published.awaitRevision(ctx, a.Revision); err != nil {
 		return false, kerr.RequestTimedOut
 	}
@@ -94,8 +94,8 @@ type logEndsArgs struct {
 	Partitions []metadata.PartitionID `json:"Partitions"`
 }
 
-// answerLogEnds says how far the logs of this node go, in the order asked for.
-func (c *Controller) answerLogEnds(_ context.Context, a logEndsArgs) ([]ReplicaEnd, error) {
+// handleLogEnds returns where the logs of this node end, in the order of the request.
+func (c *Controller) handleLogEnds(_ context.Context, a logEndsArgs) ([]ReplicaEnd, error) {
 	if c.opts.LogEnds == nil {
 		return nil, kerr.UnsupportedVersion
 	}

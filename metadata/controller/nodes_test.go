@@ -196,7 +196,7 @@ func TestShutdownWithoutAMajority(t *testing.T) {
 				time.Sleep(at)
 				stores[1].silent.Store(true)
 			})
-			if !errors.Is(err, errNoStore) || took > at+storeSilence+storeAnswer+2*storeLook {
+			if !errors.Is(err, errNoStore) || took > at+storeSilence+storeRequestTimeout+2*storeLook {
 				t.Errorf("gone after %v: stopped after %v, %v", at, took, err)
 			}
 		})
@@ -213,7 +213,7 @@ func TestShutdownWaitsForAnElection(t *testing.T) {
 				stores[1].silent.Store(true)
 				time.Sleep(storeSilence / 2)
 				stores[1].silent.Store(false)
-				time.Sleep(storeAnswer + 2*storeLook)
+				time.Sleep(storeRequestTimeout + 2*storeLook)
 			}
 			stores[0].silent.Store(false)
 		})
@@ -328,7 +328,7 @@ func TestAnswersAreBounded(t *testing.T) {
 		for i, c2 := range []struct {
 			more string
 			wait time.Duration
-		}{{`,"timeoutMs":1500`, 1500 * time.Millisecond}, {"", maxAnswerTime}, {`,"timeoutMs":9000000000000000000`, maxAnswerTime}} {
+		}{{`,"timeoutMs":1500`, 1500 * time.Millisecond}, {"", maxHandlingTime}, {`,"timeoutMs":9000000000000000000`, maxHandlingTime}} {
 			began := time.Now()
 			got := c.Answer(t.Context(), fmt.Appendf(nil, create, fmt.Sprint("t", i), i+1, c2.more))
 			if string(got) != `{"code":7}` || time.Since(began) != c2.wait {

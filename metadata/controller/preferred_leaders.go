@@ -7,12 +7,11 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// settleFor is how long a broker has to be up before partitions are given back to it
-// without anybody having asked. The clients of a broker that restarted may hold
-// connections to the process of before, and some find out only when they use them:
-// franz-go backs off then, for up to two seconds where several brokers restarted one
-// after the other. After its ConnIdleTimeout, 20 s, it connects anew.
-const settleFor = 30 * time.Second
+// minUptime is how long a broker has to be up before it gets its preferred partitions back automatically. The clients of a
+// restarted broker may hold connections to its previous process, and some clients notice that only when they use these
+// connections. franz-go then backs off, for up to two seconds if several brokers have restarted one after the other. After
+// its ConnIdleTimeout of 20 s, franz-go opens a new connection.
+const minUptime = 30 * time.Second
 
 // arrivals tell since when brokers are up, by which registration, or since when they are
 // not. All nodes take note, so that who becomes the controller knows.
@@ -51,9 +50,9 @@ func (a arrivals) note(brokers []*metadata.Broker, now time.Time) {
 	}
 }
 
-// settled tells which brokers have been up for at least after, and in how long the next
-// one will have been; 0 if none is to come.
-func (a arrivals) settled(now time.Time, after time.Duration) (is func(id int32) bool, next time.Duration) {
+// upFor reports which brokers have been up for at least after. next is the time until the next broker reaches that age, or 0
+// if there is no such broker.
+func (a arrivals) upFor(now time.Time, after time.Duration) (is func(id int32) bool, next time.Duration) {
 	for _, at := range a {
 		if left := after - now.Sub(at.seen); at.up && left > 0 && (next == 0 || left < next) {
 			next = left
@@ -65,13 +64,13 @@ func (a arrivals) settled(now time.Time, after time.Duration) (is func(id int32)
 	}, next
 }
 
-// giveBack plans for the brokers that have settled to lead what they are preferred for,
-// and says when it is to be asked again.
+// giveBack plans to return the preferred partitions to the brokers that have been up long enough, and says when to call it
+// again.
 func (c *Controller) giveBack(img *metadata.Image, now time.Time) (plans []metadata.Plan, again time.Duration) {
 	interval := c.opts.RebalanceInterval
-	settled, next := c.arrivals.settled(now, min(settleFor, interval))
+	upLongEnough, next := c.arrivals.upFor(now, min(minUptime, interval))
 	if next == 0 {
 		next = interval
 	}
-	return metadata.GiveBack(img, settled), min(next, interval)
+	return metadata.GiveBack(img, upLongEnough), min(next, interval)
 }

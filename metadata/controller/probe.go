@@ -18,26 +18,26 @@ func (c *Controller) probe() {
 	defer c.probing.Store(false)
 	ctx, cancel := context.WithTimeout(c.ctx, c.probeInterval())
 	defer cancel()
-	var rollbackErr, roomErr error
+	var rollbackErr, spaceErr error
 	if !c.opts.Exclusive { // nobody can replace a store that lives in this process
 		rollbackErr = c.probeForRollback(ctx)
 	}
 	if c.full.Load() {
-		roomErr = c.probeForRoom(ctx)
+		spaceErr = c.probeForSpace(ctx)
 	}
-	if err := errors.Join(rollbackErr, roomErr); err != nil {
+	if err := errors.Join(rollbackErr, spaceErr); err != nil {
 		c.log.Debug().Err(err).Msg("probe the metadata store") // the session reports an outage
 	}
 }
 
-// probeForRoom asks a full store for a write that never happens. etcd checks its quota before the compares.
-func (c *Controller) probeForRoom(ctx context.Context) error {
+// probeForSpace sends a full store a write whose comparison always fails. etcd checks its quota before the comparisons.
+func (c *Controller) probeForSpace(ctx context.Context) error {
 	_, err := c.opts.Store.Txn(ctx, metadata.Txn{
 		If:   []metadata.Compare{{Key: metadata.ClusterKey, Revision: -1}},
 		Then: []metadata.Op{{Kind: metadata.OpPut, Key: "probe"}},
 	})
 	if err == nil {
-		c.noteRoom()
+		c.noteWritable()
 	}
 	return err
 }
@@ -49,7 +49,7 @@ func (c *Controller) noteFull(err error) {
 	}
 }
 
-func (c *Controller) noteRoom() {
+func (c *Controller) noteWritable() {
 	if c.full.Swap(false) {
 		c.log.Info().Msg("the metadata store accepts writes again")
 	}

@@ -170,15 +170,14 @@ func remoteError(code int16, text string) error {
 	return fmt.Errorf("%w: %s", err, text)
 }
 
-// maxAnswerTime bounds the work on a request whose caller has no deadline. It is
-// longer than any caller waits.
-const maxAnswerTime = time.Minute
+// maxHandlingTime limits the work on a request whose caller has no deadline. It is longer than any caller waits.
+const maxHandlingTime = time.Minute
 
 // Answer handles a request that another node sent through its Call. The caller has verified
 // that the sender is a node of this cluster. There is always a response, no later than
 // the sender's timeout; the response reports any error.
 func (c *Controller) Answer(ctx context.Context, message []byte) []byte {
-	ctx, cancel := context.WithTimeout(ctx, maxAnswerTime)
+	ctx, cancel := context.WithTimeout(ctx, maxHandlingTime)
 	defer cancel()
 	return c.calls.Answer(ctx, message)
 }
@@ -189,9 +188,9 @@ func (c *Controller) handleCalls() {
 		handle(c)
 	}
 	forwardsCall.Handle(c.calls, rpc.Infallible(func(context.Context, struct{}) bool { return true }))
-	appliedCall.Handle(c.calls, c.answerApplied)
-	decidingCall.Handle(c.calls, c.answerDeciding)
-	logEndsCall.Handle(c.calls, c.answerLogEnds)
+	appliedCall.Handle(c.calls, c.handleApplied)
+	decidingCall.Handle(c.calls, c.handleDeciding)
+	logEndsCall.Handle(c.calls, c.handleLogEnds)
 	enforcesRulesCall.Handle(c.calls, rpc.Infallible(func(context.Context, struct{}) bool { return true }))
 }
 

@@ -46,10 +46,10 @@ func (c *Controller) Deciding(ctx context.Context) (Deciding, error) {
 		defer stop()
 		return decidingCall.Ask(ctx, c.calls, id, c.opts.Settings)
 	}
-	return c.answerDeciding(ctx, c.opts.Settings)
+	return c.handleDeciding(ctx, c.opts.Settings)
 }
 
-func (c *Controller) answerDeciding(_ context.Context, asking Settings) (Deciding, error) {
+func (c *Controller) handleDeciding(_ context.Context, asking Settings) (Deciding, error) {
 	env := c.envOf(asking)
 	return Deciding{Settings{env.DefaultPartitions, env.DefaultReplicationFactor, env.MinInsyncReplicas}, env.UncleanLeaderElection}, nil
 }

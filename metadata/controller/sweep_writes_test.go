@@ -49,7 +49,7 @@ func TestOutdatedSweepWritesNothing(t *testing.T) {
 				c := start(t, Options{Store: store, NodeID: 1})
 				create(t, c, "t", 1)
 				synctest.Wait()
-				img, before := c.Image(), c.lastDecree
+				img, before := c.Image(), c.lastFencedWrite
 				kvs, _, err := store.Get(t.Context(), "parts/")
 				if err != nil {
 					t.Fatal(err)
@@ -58,12 +58,12 @@ func TestOutdatedSweepWritesNothing(t *testing.T) {
 					return []metadata.Change{{Op: metadata.Op{Kind: metadata.OpPut, Key: kvs[0].Key, Value: kvs[0].Value}, Expect: kvs[0].ModRevision}}
 				}
 				// The writer has the election of c, but no decision loop.
-				writer := &Controller{opts: c.opts, ctx: c.ctx, newest: c.newest, session: session{fence: img.ControllerFence()}, lastDecree: before}
+				writer := &Controller{opts: c.opts, ctx: c.ctx, newest: c.newest, session: session{fence: img.ControllerFence()}, lastFencedWrite: before}
 				if _, err := writer.commitAll(img, rewrite()); err != nil {
 					t.Fatal(err)
 				}
 				if responseLost {
-					writer.lastDecree = before
+					writer.lastFencedWrite = before
 				}
 				if _, err := writer.commitAll(img, rewrite()); !errors.Is(err, errConflict) {
 					t.Errorf("the second write on the same image: %v", err)

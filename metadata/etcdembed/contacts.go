@@ -27,7 +27,7 @@ type contacts struct {
 }
 
 // ask returns the responses of the other members of this cluster, and logs the controllers of other clusters.
-func (c *contacts) ask(ctx context.Context, addresses []string) (ours []answer) {
+func (c *contacts) ask(ctx context.Context, addresses []string) (ours []memberResponse) {
 	server := c.routes.server
 	for i, a := range askAll(ctx, c.o, addresses) {
 		switch address := addresses[i]; {

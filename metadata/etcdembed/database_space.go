@@ -34,14 +34,14 @@ const (
 	changeTimeout = 5 * time.Second
 )
 
-// room keeps the database of a member from reaching its quota, at which etcd
-// refuses every write, and for good: the alarm stays when there is room again.
-type room struct {
+// spaceKeeper keeps the database of a member from reaching its quota. At the quota etcd rejects every write, and does so
+// permanently, because the alarm stays when space is free again.
+type spaceKeeper struct {
 	server *etcdserver.EtcdServer
 	// quota is where the database counts as full. etcd itself rejects writes only after the reserve.
 	quota, reserve int64
-	// answers says whether the member at an address runs.
-	answers func(ctx context.Context, address string) bool
+	// responds reports whether the member at an address is running.
+	responds func(ctx context.Context, address string) bool
 	// crowded and full are what was said in the log last.
 	crowded, full bool
 
@@ -51,9 +51,9 @@ type room struct {
 }
 
 // Space says how full this member's database is.
-func (s *Store) Space() metadata.Space { return s.room.space() }
+func (s *Store) Space() metadata.Space { return s.space.space() }
 
-func (r *room) space() metadata.Space {
+func (r *spaceKeeper) space() metadata.Space {
 	s := metadata.Space{Used: r.server.Backend().Size(), Quota: r.quota}
 	s.Full = r.reserve > 0 && s.Used >= s.Quota
 	for _, a := range r.server.Alarms() {
@@ -62,18 +62,18 @@ func (r *room) space() metadata.Space {
 	return s
 }
 
-// keepRoom looks after the database until ctx ends.
-func (s *Store) keepRoom(ctx context.Context) {
+// keepSpace maintains the database until ctx ends.
+func (s *Store) keepSpace(ctx context.Context) {
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
 	for {
-		if err := s.room.make(ctx); err != nil && ctx.Err() == nil {
+		if err := s.space.make(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Msg("cannot make room in the metadata database")
 		}
 		s.report()
 		// etcd ends the process when a write finds no space, and its database is a sparse file. Without these blocks the member only
 		// stops sooner on a full volume.
-		_ = allocate(filepath.Join(s.dir, "member", "snap", "db"), s.room.server.Backend().Size()+allocatedAhead)
+		_ = allocate(filepath.Join(s.dir, "member", "snap", "db"), s.space.server.Backend().Size()+allocatedAhead)
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -86,8 +86,8 @@ func (s *Store) keepRoom(ctx context.Context) {
 
 // report logs when the database becomes crowded or full, and when that is over.
 func (s *Store) report() {
-	now := s.room.space()
-	if now.Full != s.room.full || now.Crowded() != s.room.crowded {
+	now := s.space.space()
+	if now.Full != s.space.full || now.Crowded() != s.space.crowded {
 		level, text := zerolog.InfoLevel, "the metadata database has room"
 		switch {
 		case now.Full:
@@ -97,11 +97,11 @@ func (s *Store) report() {
 		}
 		s.log.WithLevel(level).Int64("bytes", now.Used).Int64("quota", now.Quota).Msg(text)
 	}
-	s.room.full, s.room.crowded = now.Full, now.Crowded()
+	s.space.full, s.space.crowded = now.Full, now.Crowded()
 }
 
 // make makes room where there is little, and lifts the alarm where there is enough.
-func (r *room) make(ctx context.Context) error {
+func (r *spaceKeeper) make(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	b := r.server.Backend()
@@ -126,7 +126,7 @@ func (r *room) make(ctx context.Context) error {
 }
 
 // forget compacts the history but for the last revisions.
-func (r *room) forget(ctx context.Context, keep int64) error {
+func (r *spaceKeeper) forget(ctx context.Context, keep int64) error {
 	upTo := r.server.KV().Rev() - keep
 	if upTo <= 0 {
 		return nil
@@ -142,7 +142,7 @@ func (r *room) forget(ctx context.Context, keep int64) error {
 
 // mayLift says whether this member ends the alarm of a member. With a tenth of its quota free it
 // ends its own, and that of one that is down: that one raises another if it comes back full.
-func (r *room) mayLift(ctx context.Context, id types.ID) bool {
+func (r *spaceKeeper) mayLift(ctx context.Context, id types.ID) bool {
 	m := r.server.Cluster().Member(id)
 	switch {
 	case m == nil:
@@ -150,11 +150,11 @@ func (r *room) mayLift(ctx context.Context, id types.ID) bool {
 	case r.server.Backend().Size() > (r.quota+r.reserve)/10*9:
 		return false
 	}
-	return id == r.server.MemberID() || !r.answers(ctx, addressOf(m.PeerURLs[0]))
+	return id == r.server.MemberID() || !r.responds(ctx, addressOf(m.PeerURLs[0]))
 }
 
 // lift ends the alarms that this member may end. Any alarm stops the writes of all members.
-func (r *room) lift(ctx context.Context) error {
+func (r *spaceKeeper) lift(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	var errs []error
@@ -172,8 +172,8 @@ func (r *room) lift(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func newRoom(server *etcdserver.EtcdServer, quota, reserve int64) *room {
-	return &room{server: server, quota: quotaOrDefault(quota), reserve: reserve}
+func newSpaceKeeper(server *etcdserver.EtcdServer, quota, reserve int64) *spaceKeeper {
+	return &spaceKeeper{server: server, quota: quotaOrDefault(quota), reserve: reserve}
 }
 
 func quotaOrDefault(quota int64) int64 { return cmp.Or(quota, storage.DefaultQuotaBytes) }

@@ -42,8 +42,8 @@ func TestHistoryTakesNoQuota(t *testing.T) {
 			t.Fatalf("write %d: %v, %+v", i, err, s.Space())
 		}
 		if i%5 == 0 {
-			s.room.server.Backend().ForceCommit() // etcd learns its size only then, and else every 100 ms
-			if err := s.room.make(t.Context()); err != nil {
+			s.space.server.Backend().ForceCommit() // etcd learns its size only then, and else every 100 ms
+			if err := s.space.make(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestFull(t *testing.T) {
 	if _, err := s.Txn(t.Context(), metadata.Txn{Then: []metadata.Op{{Kind: metadata.OpDeletePrefix, Key: "b"}}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.room.make(t.Context()); err != nil {
+	if err := s.space.make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	writable(s)

@@ -66,7 +66,7 @@ type Store struct {
 	served *served
 	log    zerolog.Logger
 	dir    string
-	room   *room
+	space  *spaceKeeper
 	// leave ends the goroutines in tended, which look after the database, the leases and Raft.
 	leave  context.CancelFunc
 	tended sync.WaitGroup
@@ -131,19 +131,19 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		Store: etcdstore.New(v3client.New(server.Server), etcdstore.Options{
 			Prefix: o.Prefix, Limits: metadata.Limits{Ops: maxTxnOps, Bytes: 1 << 20}, Log: o.Log,
 		}),
-		server: server, served: outside, log: o.Log, dir: o.Dir, room: newRoom(server.Server, o.QuotaBytes, o.ReserveBytes),
+		server: server, served: outside, log: o.Log, dir: o.Dir, space: newSpaceKeeper(server.Server, o.QuotaBytes, o.ReserveBytes),
 		watched: make(chan struct{}), closing: make(chan struct{}),
 	}
 	s.Reach(clientv3.Config{DialOptions: etcdstore.Dialing(o.Dial)}, o.Dial)
-	s.room.answers = s.Answers
+	s.space.responds = s.Answers
 	go s.watchServer()
 	var tending context.Context
 	tending, s.leave = context.WithCancel(context.WithoutCancel(ctx))
-	s.tended.Go(func() { s.keepRoom(tending) })
+	s.tended.Go(func() { s.keepSpace(tending) })
 	s.tended.Go(func() { expired.run(tending) })
 	leaderChanged := server.Server.LeaderChangedNotify()
 	s.tended.Go(func() { s.watchLeader(tending, leaderChanged) })
-	if err := s.settle(ctx, &o, routes); err != nil {
+	if err := s.finishJoin(ctx, &o, routes); err != nil {
 		return nil, errors.Join(fmt.Errorf("etcd in %s: %w", o.Dir, err), s.Close())
 	}
 	routes.trustStore()
@@ -188,7 +188,7 @@ func awaitReady(ctx context.Context, server *embed.Etcd, others *contacts) (err 
 	endSearch()
 	search.Wait()
 	if err == nil && others.routes.moved.Load() {
-		others.locate(ctx) // settle must know whether the others have moved too
+		others.locate(ctx) // finishJoin must know whether the others have moved too
 	}
 	return err
 }

@@ -56,9 +56,8 @@ func listsAddress(members []remoteMember, address string) bool {
 	return slices.ContainsFunc(members, func(m remoteMember) bool { return m.at(address) })
 }
 
-// answer is what another member says. The zero answer is that of one that is not
-// there.
-type answer struct {
+// memberResponse is what another member reports. The zero value stands for a member that does not respond.
+type memberResponse struct {
 	// members are all that it knows, nil as long as it does not tell.
 	members []remoteMember
 	// isNew tells that it had no data when it started, unclear that it had and does not
@@ -72,52 +71,52 @@ type answer struct {
 }
 
 // formed tells that the member is part of a cluster that has worked.
-func (a answer) formed() bool {
+func (a memberResponse) formed() bool {
 	return slices.ContainsFunc(a.members, func(m remoteMember) bool { return m.hasWorked() })
 }
 
 // lists tells that the member knows of one at an address.
-func (a answer) lists(address string) bool { return listsAddress(a.members, address) }
+func (a memberResponse) lists(address string) bool { return listsAddress(a.members, address) }
 
 // getsVote tells that the server at an address has no vote yet, and is on its way to get one.
-func (a answer) getsVote(address string, autoJoin bool) bool {
+func (a memberResponse) getsVote(address string, autoJoin bool) bool {
 	i := slices.IndexFunc(a.members, func(m remoteMember) bool { return m.at(address) })
 	return i < 0 && autoJoin || i >= 0 && a.members[i].IsLearner
 }
 
 // askAll asks members at the same time, and waits for all.
-func askAll(ctx context.Context, o *Options, addresses []string) []answer {
-	return askUntil(ctx, o, addresses, func(answer) bool { return false })
+func askAll(ctx context.Context, o *Options, addresses []string) []memberResponse {
+	return askUntil(ctx, o, addresses, func(memberResponse) bool { return false })
 }
 
 // askUntil is askAll, but waits for no other member after an answer that is enough.
-func askUntil(ctx context.Context, o *Options, addresses []string, enough func(answer) bool) []answer {
-	answers := make([]answer, len(addresses))
+func askUntil(ctx context.Context, o *Options, addresses []string, enough func(memberResponse) bool) []memberResponse {
+	responses := make([]memberResponse, len(addresses))
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, a := range addresses {
 		wg.Go(func() {
-			if answers[i] = ask(ctx, o, a); enough(answers[i]) {
+			if responses[i] = ask(ctx, o, a); enough(responses[i]) {
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
-	return answers
+	return responses
 }
 
-// maxMembersAnswer bounds what a member may say about the others.
-const maxMembersAnswer = 1 << 20
+// maxMembersResponseBytes limits the size of a member's list of members.
+const maxMembersResponseBytes = 1 << 20
 
-func ask(ctx context.Context, o *Options, address string) answer {
+func ask(ctx context.Context, o *Options, address string) memberResponse {
 	return askFor(ctx, o, address, "/members")
 }
 
-func askFor(ctx context.Context, o *Options, address, path string) (a answer) {
+func askFor(ctx context.Context, o *Options, address, path string) (a memberResponse) {
 	resp, err := getFromPeer(ctx, o, address, path)
 	if err != nil {
-		return answer{}
+		return memberResponse{}
 	}
 	defer func() { _ = resp.Body.Close() }()
 	a.isNew = resp.Header.Get(memberHeader) == memberNew
@@ -126,12 +125,12 @@ func askFor(ctx context.Context, o *Options, address, path string) (a answer) {
 		a.unclear = !a.isNew
 		return a
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMembersAnswer)).Decode(&a.members); err != nil {
-		return answer{}
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMembersResponseBytes)).Decode(&a.members); err != nil {
+		return memberResponse{}
 	}
 	a.cluster = resp.Header.Get(clusterHeader)
 	if status := resp.Header.Get(statusHeader); status != "" && json.Unmarshal([]byte(status), &a.status) != nil {
-		return answer{}
+		return memberResponse{}
 	}
 	return a
 }
@@ -169,7 +168,7 @@ func prepare(ctx context.Context, o *Options) error {
 	checked := o.CheckCluster == nil && o.CheckMetadata == nil
 	var replacing replacement
 	for told := ""; ; {
-		answers := withoutUnsettled(askAll(ctx, o, others))
+		responses := withoutUnconfirmed(askAll(ctx, o, others))
 		if ctx.Err() != nil {
 			return ctx.Err() // nobody had the time to answer
 		}
@@ -177,24 +176,24 @@ func prepare(ctx context.Context, o *Options) error {
 		if o.FormWithAll {
 			why = "this controller has no metadata: waiting for the others, all of which have to answer before a new cluster forms"
 		}
-		former, members := predecessor(answers, o.Name)
-		o.AutoJoin = o.AutoJoin || former == nil && isInitialController(o, answers)
+		former, members := predecessor(responses, o.Name)
+		o.AutoJoin = o.AutoJoin || former == nil && isInitialController(o, responses)
 		replaces := former != nil && o.AutoJoin
-		switch i := slices.IndexFunc(answers, answer.formed); {
+		switch i := slices.IndexFunc(responses, memberResponse.formed); {
 		case i < 0 && !o.Former && o.Standalone:
 			o.Members, o.Contacts = map[string]string{o.Name: self}, others
 			return nil
-		case i < 0 && !o.Former && len(o.Contacts) == 0 && !anyLeavesOut(answers, self) && mayForm(answers, o.FormWithAll):
+		case i < 0 && !o.Former && len(o.Contacts) == 0 && !anyLeavesOut(responses, self) && mayForm(responses, o.FormWithAll):
 			return nil
-		case i >= 0 && !checked && (replaces || answers[i].getsVote(self, o.AutoJoin)):
+		case i >= 0 && !checked && (replaces || responses[i].getsVote(self, o.AutoJoin)):
 			// A member that gets a vote and then fails to start would count against the majority.
-			refusal, err := checkQuorum(ctx, o, slices.DeleteFunc(slices.Clone(answers[i].members), func(m remoteMember) bool { return m.at(self) }))
+			rejection, err := checkQuorum(ctx, o, slices.DeleteFunc(slices.Clone(responses[i].members), func(m remoteMember) bool { return m.at(self) }))
 			if err != nil {
 				why, pause = "this controller has no metadata, and can join only while a majority of the voters works: "+err.Error(), outsiderPause
 				break
 			}
-			if refusal != nil {
-				return refusal
+			if rejection != nil {
+				return rejection
 			}
 			checked = true
 			continue
@@ -204,14 +203,14 @@ func prepare(ctx context.Context, o *Options) error {
 				return err
 			}
 			pause = searchPause
-		case i >= 0 && answers[i].lists(self):
-			if entered, err := enter(ctx, o, answers[i].members, self); entered || err != nil {
+		case i >= 0 && responses[i].lists(self):
+			if entered, err := enter(ctx, o, responses[i].members, self); entered || err != nil {
 				return err
 			}
 		case i >= 0 && o.AutoJoin:
 			// The next round sees the members as they are then: others may have joined meanwhile.
 			why = "joining the controllers"
-			if err := addLearner(ctx, o, answers[i].members, self); err != nil {
+			if err := addLearner(ctx, o, responses[i].members, self); err != nil {
 				why, pause = "the controllers take no other one yet: "+err.Error(), outsiderPause
 			}
 		case !o.AutoJoin && (i >= 0 || len(o.Contacts) > 0):
@@ -227,20 +226,20 @@ func prepare(ctx context.Context, o *Options) error {
 	}
 }
 
-// withoutUnsettled drops the lists of members whose addresses may lead to another cluster.
-func withoutUnsettled(answers []answer) []answer {
-	for i, a := range answers {
+// withoutUnconfirmed drops the lists of members whose addresses may lead to another cluster.
+func withoutUnconfirmed(responses []memberResponse) []memberResponse {
+	for i, a := range responses {
 		if a.status.Unsettled {
-			answers[i] = answer{unclear: true}
+			responses[i] = memberResponse{unclear: true}
 		}
 	}
-	return answers
+	return responses
 }
 
 // anyLeavesOut tells that a member belongs to a cluster without this address. A restored member is
 // such a cluster, and for a moment after its start it looks like one that has never worked.
-func anyLeavesOut(answers []answer, address string) bool {
-	return slices.ContainsFunc(answers, func(a answer) bool { return a.members != nil && !a.lists(address) })
+func anyLeavesOut(responses []memberResponse, address string) bool {
+	return slices.ContainsFunc(responses, func(a memberResponse) bool { return a.members != nil && !a.lists(address) })
 }
 
 // mayForm tells whether a member without data may form a cluster with the others,
@@ -249,7 +248,7 @@ func anyLeavesOut(answers []answer, address string) bool {
 // has not heard of it since.
 //
 // A majority is also new where voters were added to a single one, or lost their disks. withAll is for such places.
-func mayForm(others []answer, withAll bool) bool {
+func mayForm(others []memberResponse, withAll bool) bool {
 	isNew, there := 1, 1
 	for _, a := range others {
 		switch {
@@ -356,5 +355,5 @@ func lacksVersion(ctx context.Context, o *Options, address string) bool {
 	var versions struct {
 		Cluster string `json:"etcdcluster"`
 	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxMembersAnswer)).Decode(&versions) == nil && versions.Cluster == "not_decided"
+	return json.NewDecoder(io.LimitReader(resp.Body, maxMembersResponseBytes)).Decode(&versions) == nil && versions.Cluster == "not_decided"
 }

@@ -22,8 +22,8 @@ import (
 const (
 	// addTimeout bounds one request to the voters, such as an attempt to become a learner.
 	addTimeout = 15 * time.Second
-	// settlePause is the time between two attempts to get a vote or to change the address.
-	settlePause = 100 * time.Millisecond
+	// joinPause is the time between two attempts to get a vote or to change the address.
+	joinPause = 100 * time.Millisecond
 )
 
 // addLearner makes a server a member that has no vote yet.
@@ -33,8 +33,8 @@ func addLearner(ctx context.Context, o *Options, members []remoteMember, address
 	})
 }
 
-// checkQuorum reads from the voters what Options.CheckCluster and Options.CheckMetadata need, and returns their refusal.
-func checkQuorum(ctx context.Context, o *Options, members []remoteMember) (refusal, err error) {
+// checkQuorum reads from the voters what Options.CheckCluster and Options.CheckMetadata need, and returns their rejection.
+func checkQuorum(ctx context.Context, o *Options, members []remoteMember) (rejection, err error) {
 	prefix := metadata.ClusterKey
 	if o.CheckMetadata != nil {
 		prefix = ""
@@ -49,14 +49,14 @@ func checkQuorum(ctx context.Context, o *Options, members []remoteMember) (refus
 			return err
 		}
 		if o.CheckCluster != nil {
-			refusal = o.CheckCluster(img.ClusterID)
+			rejection = o.CheckCluster(img.ClusterID)
 		}
-		if refusal == nil && o.CheckMetadata != nil {
-			refusal = o.CheckMetadata(kvs)
+		if rejection == nil && o.CheckMetadata != nil {
+			rejection = o.CheckMetadata(kvs)
 		}
 		return nil
 	})
-	return refusal, err
+	return rejection, err
 }
 
 func dialVoters(o *Options, members []remoteMember) (*clientv3.Client, error) {
@@ -97,8 +97,8 @@ func discardRemovedLearner(ctx context.Context, o *Options, others []string) err
 	if _, err := os.Stat(joiningFile(o.Dir)); err != nil {
 		return nil //nolint:nilerr // it is not joining
 	}
-	answers := askAll(ctx, o, others)
-	if !slices.ContainsFunc(answers, answer.formed) || slices.ContainsFunc(answers, func(a answer) bool { return a.lists(o.Members[o.Name]) }) {
+	responses := askAll(ctx, o, others)
+	if !slices.ContainsFunc(responses, memberResponse.formed) || slices.ContainsFunc(responses, func(a memberResponse) bool { return a.lists(o.Members[o.Name]) }) {
 		return nil
 	}
 	aside, err := etcd.SetAside(o.Dir)
@@ -106,9 +106,9 @@ func discardRemovedLearner(ctx context.Context, o *Options, others []string) err
 	return err
 }
 
-// settle makes a learner a voter once it has caught up, and tells the others where this
-// member is reached if that changed. An earlier process may have begun either.
-func (s *Store) settle(ctx context.Context, o *Options, r *routes) error {
+// finishJoin makes a learner a voter once it has caught up, and tells the others this member's address if the address has
+// changed. An earlier process may have begun either step.
+func (s *Store) finishJoin(ctx context.Context, o *Options, r *routes) error {
 	began := time.Now()
 	for told := ""; ; {
 		err := errors.Join(s.storeAddresses(ctx, o, r), s.promote(ctx, o))
@@ -123,7 +123,7 @@ func (s *Store) settle(ctx context.Context, o *Options, r *routes) error {
 			o.Log.Warn().Err(err).Msg("this controller has not joined the quorum yet")
 		}
 		select {
-		case <-time.After(settlePause):
+		case <-time.After(joinPause):
 		case <-s.Failed():
 			return err
 		case <-ctx.Done():

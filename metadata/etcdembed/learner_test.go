@@ -167,13 +167,13 @@ func TestAlarmOfAMemberThatIsDown(t *testing.T) {
 	_, err := first.server.Server.Alarm(t.Context(), &etcdserverpb.AlarmRequest{
 		Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: uint64(full.server.Server.MemberID()), Alarm: etcdserverpb.AlarmType_NOSPACE,
 	})
-	if err := errors.Join(err, first.room.make(t.Context())); err != nil {
+	if err := errors.Join(err, first.space.make(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	if err := put(t, first, "a", 1); !errors.Is(err, metadata.ErrNoSpace) {
 		t.Errorf("while the full member runs: %v", err)
 	}
-	if err := errors.Join(full.Close(), first.room.make(t.Context()), put(t, first, "a", 1)); err != nil {
+	if err := errors.Join(full.Close(), first.space.make(t.Context()), put(t, first, "a", 1)); err != nil {
 		t.Errorf("while it is down: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ func init() {
 		Dial: func(ctx context.Context, o etcd.DialOptions) (metadata.Store, error) {
 			return orNil(etcdstore.Dial(ctx, o))
 		},
-		Check: Check, Read: read, Clusters: clusters, Restore: restore, Survey: survey,
+		Check: Check, Read: read, Clusters: clusters, Restore: restore, Survey: inspectOthers,
 	})
 }
 

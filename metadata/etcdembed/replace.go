@@ -14,9 +14,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata/etcd"
 )
 
-// replacePatience is how long a member must be silent before a server with its name and an empty directory takes its place.
+// replaceTimeout is how long a member must be silent before a server with its name and an empty directory takes its place.
 // It outlasts the pauses that the failure detector tolerates.
-const replacePatience = 5 * time.Second
+const replaceTimeout = 5 * time.Second
 
 // replacement removes the member that a server was before it lost its directory. The server then joins as a new member, so no
 // promise of the former member is broken. Only prepare's goroutine uses it.
@@ -26,8 +26,8 @@ type replacement struct {
 }
 
 // predecessor finds the member with this name that has worked, and the list that has the member. A member that is behind may not know it.
-func predecessor(answers []answer, name string) (former *remoteMember, members []remoteMember) {
-	for _, a := range answers {
+func predecessor(responses []memberResponse, name string) (former *remoteMember, members []remoteMember) {
+	for _, a := range responses {
 		if i := slices.IndexFunc(a.members, func(m remoteMember) bool { return m.Name == name && m.hasWorked() }); i >= 0 {
 			return &a.members[i], a.members
 		}
@@ -60,7 +60,7 @@ func (r *replacement) advance(ctx context.Context, o *Options, former *remoteMem
 	if r.silentSince.IsZero() {
 		r.silentSince = time.Now()
 	}
-	if time.Since(r.silentSince) < replacePatience {
+	if time.Since(r.silentSince) < replaceTimeout {
 		return "this controller has lost its metadata: making sure that no other process runs with its node.id", nil
 	}
 	if err := removeMember(ctx, o, others, former); err != nil {
@@ -102,7 +102,7 @@ func discardReplaced(ctx context.Context, o *Options) error {
 			others = append(others, m.address())
 		}
 	}
-	knowsThisMember := func(a answer) bool { return listsID(a.members, voters[own].ID) }
+	knowsThisMember := func(a memberResponse) bool { return listsID(a.members, voters[own].ID) }
 	if !wasReplaced(voters[own], voters, askUntil(ctx, o, others, knowsThisMember)) {
 		return nil
 	}
@@ -114,9 +114,9 @@ func discardReplaced(ctx context.Context, o *Options) error {
 	return err
 }
 
-func wasReplaced(own remoteMember, voters []remoteMember, answers []answer) bool {
+func wasReplaced(own remoteMember, voters []remoteMember, responses []memberResponse) bool {
 	witnesses := map[types.ID]bool{}
-	for _, a := range withoutUnsettled(answers) {
+	for _, a := range withoutUnconfirmed(responses) {
 		if listsID(voters, a.status.ID) && !listsID(a.members, own.ID) && a.lists(own.address()) {
 			witnesses[a.status.ID] = true
 		}

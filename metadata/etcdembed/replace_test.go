@@ -8,10 +8,10 @@ import (
 
 func TestOnlyAMajorityOfItsOwnVotersProvesThatAMemberWasReplaced(t *testing.T) {
 	own, successor := remoteMember{ID: 3, PeerURLs: []string{"http://c:1"}}, remoteMember{ID: 4, PeerURLs: []string{"http://c:1"}}
-	from := func(id types.ID, listed ...remoteMember) answer {
-		return answer{status: memberStatus{ID: id}, members: listed}
+	from := func(id types.ID, listed ...remoteMember) memberResponse {
+		return memberResponse{status: memberStatus{ID: id}, members: listed}
 	}
-	for name, answers := range map[string][]answer{
+	for name, answers := range map[string][]memberResponse{
 		"replaced":               {from(1, successor), from(2, successor)},
 		"still a member":         {from(1, own), from(2, own)},
 		"one voter is behind":    {from(1, successor), {}},

@@ -45,8 +45,9 @@ func restore(ctx context.Context, server etcd.ServerOptions, ops []metadata.Op, 
 	return aside, os.Rename(etcd.MemberDir(made), etcd.MemberDir(o.Dir))
 }
 
-// survey implements etcd.Survey. A member that started without data tells of no members until it has formed or joined a cluster.
-func survey(ctx context.Context, server etcd.ServerOptions) (others etcd.Others) {
+// inspectOthers implements etcd.Survey. A member that started without data lists no members until it has formed or joined a
+// cluster.
+func inspectOthers(ctx context.Context, server etcd.ServerOptions) (others etcd.Others) {
 	o := Options(server)
 	o.setDefaults()
 	o.Contacts = nil

@@ -22,7 +22,7 @@ import (
 //  3. The stored address.
 //
 // A server whose own address has changed may run on a copy, whose stored addresses lead to the original cluster. It uses a
-// stored address only if its configuration names that address too, until settle has corrected the store. If its directory
+// stored address only if its configuration names that address too, until finishJoin has corrected the store. If its directory
 // is known to be no copy (location.go), it also asks at the stored addresses who runs there.
 type routes struct {
 	// server is set before the first request.
@@ -147,7 +147,7 @@ func (r *routes) isAnnounced(address string) bool {
 }
 
 // learn takes the addresses from the response of a member of this cluster.
-func (r *routes) learn(a answer) {
+func (r *routes) learn(a memberResponse) {
 	r.announce(a.status.ID, a.status.URL)
 	if !a.status.Unsettled {
 		r.movedAlone.Store(true)

@@ -18,7 +18,7 @@ func yieldToOtherStandalones(ctx context.Context, o *Options, outside *served) {
 	if !o.Standalone || !outside.isNew.Load() {
 		return
 	}
-	if slices.ContainsFunc(askAll(ctx, o, o.others()), func(a answer) bool { return a.standalone != "" }) {
+	if slices.ContainsFunc(askAll(ctx, o, o.others()), func(a memberResponse) bool { return a.standalone != "" }) {
 		o.Log.Warn().Msg("another controller was formatted with --standalone too; this controller joins the same quorum")
 		o.Standalone, o.AutoJoin = false, true
 		outside.yielded.Store(true)
@@ -27,6 +27,6 @@ func yieldToOtherStandalones(ctx context.Context, o *Options, outside *served) {
 
 // isInitialController says that this member is in its own list of controllers, one of which has formed the cluster alone. Such a
 // member joins by itself, because its broker could not run without a vote.
-func isInitialController(o *Options, others []answer) bool {
-	return len(o.Contacts) == 0 && !o.Former && slices.ContainsFunc(others, func(a answer) bool { return a.standalone == formsAlone })
+func isInitialController(o *Options, others []memberResponse) bool {
+	return len(o.Contacts) == 0 && !o.Former && slices.ContainsFunc(others, func(a memberResponse) bool { return a.standalone == formsAlone })
 }

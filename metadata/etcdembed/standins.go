@@ -61,7 +61,7 @@ func (t *memberTransport) passOn(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxMembersAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxMembersResponseBytes))
 	if err != nil || resp.StatusCode != http.StatusOK {
 		panic(http.ErrAbortHandler)
 	}

@@ -37,7 +37,7 @@ func TestSurveyTellsEmptyMembersFromAllOthers(t *testing.T) {
 		// On a loaded machine, the question may time out.
 		var got etcd.Others
 		for range 10 {
-			got = survey(t.Context(), etcd.ServerOptions{Name: "0", Members: map[string]string{"0": silent, "1": c.address}})
+			got = inspectOthers(t.Context(), etcd.ServerOptions{Name: "0", Members: map[string]string{"0": silent, "1": c.address}})
 			if len(got.Silent) == len(c.want.Silent) {
 				break
 			}

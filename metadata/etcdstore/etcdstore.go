@@ -93,7 +93,7 @@ func Dial(ctx context.Context, o DialOptions) (*Store, error) {
 	s.remote = true
 	// Before 3.5.8 that word could overtake events, which the client then took for seen.
 	// Only releases that are much newer refuse to tell their version.
-	s.tellsProgress = version == versionRefused || !older(version, 3, 5, 8)
+	s.tellsProgress = version == versionDenied || !older(version, 3, 5, 8)
 	s.Reach(clientv3.Config{TLS: o.TLS, Username: o.Username, Password: o.Password, DialOptions: dialOptions(&o)}, o.Dial)
 	if o.FollowMembers {
 		s.background.Go(func() { s.followMembers(o.Endpoints) })
@@ -104,36 +104,35 @@ func Dial(ctx context.Context, o DialOptions) (*Store, error) {
 	return s, nil
 }
 
-// versionRefused stands for the version of a server that tells it only to the root user, as 3.6.8 does.
-const versionRefused = ""
+// versionDenied stands for the version of a server that reveals its version only to the root user, as 3.6.8 does.
+const versionDenied = ""
 
-// checkVersion returns the version of the first server that answers, and an error if none
-// does or it is too old. All are asked at once: one that is down must not hold up the
-// others' answer.
+// checkVersion returns the version of the first server that responds. It returns an error if no server responds, or if the
+// version is too old. All servers are asked at once, so that a server that is down does not delay the others.
 func checkVersion(ctx context.Context, client *clientv3.Client) (string, error) {
-	type answer struct {
+	type response struct {
 		endpoint, version string
 		err               error
 	}
 	endpoints := client.Endpoints()
-	answers := make(chan answer, len(endpoints))
+	responses := make(chan response, len(endpoints))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for _, endpoint := range endpoints {
 		go func() {
 			status, err := client.Status(ctx, endpoint)
-			a := answer{endpoint: endpoint, err: err}
+			a := response{endpoint: endpoint, err: err}
 			if err == nil {
 				a.version = status.Version
 			}
-			answers <- a
+			responses <- a
 		}()
 	}
 	var last error
 	for range endpoints {
-		switch a := <-answers; {
+		switch a := <-responses; {
 		case denied(a.err):
-			return versionRefused, nil
+			return versionDenied, nil
 		case a.err != nil:
 			last = fmt.Errorf("etcd: %s: %w", a.endpoint, a.err)
 		case tooOld(a.version):

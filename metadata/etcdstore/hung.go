@@ -40,14 +40,14 @@ const (
 // is busy, all servers are slow. An error is returned unless hope says that another call may
 // do better.
 func soonest[T any](ctx context.Context, pause time.Duration, ask func(context.Context) (T, error), hope func(error) bool) (T, context.CancelFunc, error) {
-	type answer struct {
+	type response struct {
 		result T
 		err    error
 		call   int
 	}
 	var none T
 	var calls []context.CancelFunc
-	answers, over := make(chan answer), make(chan struct{})
+	responses, over := make(chan response), make(chan struct{})
 	defer close(over)
 	end := func(but int) {
 		for n, cancel := range calls {
@@ -65,13 +65,13 @@ func soonest[T any](ctx context.Context, pause time.Duration, ask func(context.C
 		go func() {
 			result, err := ask(calling)
 			select {
-			case answers <- answer{result, err, call}:
+			case responses <- response{result, err, call}:
 			case <-over:
 			}
 		}()
 		for waiting := true; waiting; {
 			select {
-			case a := <-answers:
+			case a := <-responses:
 				if a.err == nil {
 					end(a.call)
 					return a.result, calls[a.call], nil

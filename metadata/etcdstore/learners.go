@@ -15,9 +15,9 @@ import (
 	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
-// learnerPatience is how long a learner may be silent while another server waits for its place.
-// etcd has room for one learner. Removing it loses nothing, because it has no vote.
-const learnerPatience = 3 * time.Second
+// learnerTimeout is how long a learner may be silent while another server waits for its place. etcd allows only one learner.
+// Removing a learner loses nothing, because it has no vote.
+const learnerTimeout = 3 * time.Second
 
 // Answers says whether a controller runs at an address, even a controller that is still starting.
 func (s *Store) Answers(ctx context.Context, address string) bool {
@@ -37,7 +37,7 @@ func (s *Store) Answers(ctx context.Context, address string) bool {
 // get its vote, and removes one that is gone.
 func (s *Store) AddLearner(ctx context.Context, url string) error {
 	heard := map[uint64]time.Time{}
-	return OnceSound(ctx, soundPause, nil, func() error {
+	return OnceSound(ctx, removalPause, nil, func() error {
 		// Every member logs an error for a proposal that meets another learner, so look first.
 		learner, err := s.findMember(ctx, (*etcdserverpb.Member).GetIsLearner)
 		switch {
@@ -59,7 +59,7 @@ func (s *Store) removeIfSilent(ctx context.Context, m *etcdserverpb.Member, hear
 	if heard[m.ID].IsZero() || s.Answers(ctx, peerAddress(m)) {
 		heard[m.ID] = time.Now()
 	}
-	if time.Since(heard[m.ID]) < learnerPatience {
+	if time.Since(heard[m.ID]) < learnerTimeout {
 		return nil
 	}
 	s.log.Warn().Str("address", peerAddress(m)).Msg("removing a controller that began to join and does not respond")
@@ -84,7 +84,7 @@ func (s *Store) AddMember(ctx context.Context, address string) error {
 		if _, err := s.findMember(ctx, func(m *etcdserverpb.Member) bool { return !m.IsLearner && peerAddress(m) == address }); err == nil {
 			return nil
 		}
-		if backoff.Sleep(ctx, soundPause) != nil {
+		if backoff.Sleep(ctx, removalPause) != nil {
 			return fmt.Errorf("the controller at %s gets its vote when it has caught up: %w", address, ctx.Err())
 		}
 	}

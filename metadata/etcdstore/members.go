@@ -23,8 +23,8 @@ const statusTimeout = time.Second
 // removeTimeout bounds the removal of a server, which a majority must agree on.
 const removeTimeout = 10 * time.Second
 
-// soundPause is the time between two attempts to remove a server.
-const soundPause = 200 * time.Millisecond
+// removalPause is the time between two attempts to remove a server.
+const removalPause = 200 * time.Millisecond
 
 // Member is one server of the quorum.
 type Member = etcd.Member
@@ -66,7 +66,7 @@ func (s *Store) Members(ctx context.Context) ([]Member, error) {
 
 // listMembers asks again if the leader changes meanwhile. Only a client of remote servers does that by itself.
 func (s *Store) listMembers(ctx context.Context) (list *clientv3.MemberListResponse, _ error) {
-	err := OnceSound(ctx, soundPause, nil, func() (err error) {
+	err := OnceSound(ctx, removalPause, nil, func() (err error) {
 		list, err = s.client.MemberList(ctx)
 		return err
 	})
@@ -114,7 +114,7 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 
 // removeMember waits until the quorum is sound enough to lose a member.
 func (s *Store) removeMember(ctx context.Context, id uint64) error {
-	return OnceSound(ctx, soundPause, nil, func() error {
+	return OnceSound(ctx, removalPause, nil, func() error {
 		_, err := s.client.MemberRemove(ctx, id)
 		if errors.Is(rpctypes.Error(err), rpctypes.ErrMemberNotFound) {
 			return nil // by an attempt whose answer was lost, or by somebody else
@@ -123,18 +123,17 @@ func (s *Store) removeMember(ctx context.Context, id uint64) error {
 	})
 }
 
-// OnceSound changes the members of a quorum once the quorum is healthy enough. etcd requires
-// that the remaining members have been connected for some seconds, that there is a leader, and
-// that no other member is joining. refused, if not nil,
-// is called with the reason why there will be another attempt after a pause.
-func OnceSound(ctx context.Context, pause time.Duration, refused func(error), change func() error) error {
+// OnceSound changes the members of a quorum once the quorum is healthy enough. etcd requires that the remaining members have
+// been connected for some seconds, that there is a leader, and that no other member is joining. onRejection, if not nil, is
+// called with the reason why there will be another attempt after a pause.
+func OnceSound(ctx context.Context, pause time.Duration, onRejection func(error), change func() error) error {
 	for {
 		err := change()
 		if !unavailable(rpctypes.Error(err)) && !errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyLearners) {
 			return err
 		}
-		if refused != nil {
-			refused(err)
+		if onRejection != nil {
+			onRejection(err)
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return errors.Join(err, ctx.Err())

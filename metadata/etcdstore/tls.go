@@ -17,12 +17,12 @@ type renewedTLS struct {
 	current func() *tls.Config
 }
 
-func (r renewedTLS) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (r renewedTLS) ClientHandshake(ctx context.Context, serverName string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	config := r.current()
 	if config.ServerName != "" {
-		authority = config.ServerName // gRPC replaces the configured name with the authority
+		serverName = config.ServerName // gRPC replaces the configured name with the authority
 	}
-	secured, info, err := credentials.NewTLS(config).ClientHandshake(ctx, authority, conn)
+	secured, info, err := credentials.NewTLS(config).ClientHandshake(ctx, serverName, conn)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -32,8 +32,8 @@ type watcher struct {
 	cancel context.CancelFunc
 	ready  chan struct{}
 	ended  chan struct{}
-	// room holds a token when pending was emptied.
-	room chan struct{}
+	// drained holds a token when pending was emptied.
+	drained chan struct{}
 	// reopen holds a token after Reopen. hurried belongs to the goroutine, and says that Reopen ended the last stream.
 	reopen  chan struct{}
 	hurried bool
@@ -47,7 +47,7 @@ type watcher struct {
 func (s *Store) Watch(ctx context.Context, prefix string, fromRevision int64) metadata.Watcher {
 	w := &watcher{
 		store: s, prefix: s.prefix + prefix,
-		ready: make(chan struct{}, 1), room: make(chan struct{}, 1), ended: make(chan struct{}), reopen: make(chan struct{}, 1),
+		ready: make(chan struct{}, 1), drained: make(chan struct{}, 1), ended: make(chan struct{}), reopen: make(chan struct{}, 1),
 	}
 	// A member that lost its quorum must say so instead of falling silent.
 	w.ctx, w.cancel = context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -64,7 +64,7 @@ func (w *watcher) Take() ([]metadata.Event, error) {
 	defer w.mu.Unlock()
 	events := w.pending
 	w.pending = nil
-	offer(w.room)
+	offer(w.drained)
 	if len(events) > 0 {
 		return events, nil
 	}
@@ -232,7 +232,7 @@ func (w *watcher) deliver(events []metadata.Event) bool {
 		}
 		w.mu.Unlock()
 		select {
-		case <-w.room:
+		case <-w.drained:
 		case <-w.ctx.Done():
 			return false
 		}

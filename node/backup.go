@@ -124,12 +124,12 @@ func (n *Node) dialStore(ctx context.Context, v *config.Values) (metadata.Store,
 
 // dialOrSayWhy tells a refused login from silence. etcd's client reports a timeout for both.
 func dialOrSayWhy(ctx context.Context, o etcd.DialOptions) (metadata.Store, error) {
-	var refusal atomic.Pointer[error]
+	var rejection atomic.Pointer[error]
 	connect := o.Dial
 	o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := connect(ctx, network, address)
 		if err != nil && secure.Refused(err) {
-			refusal.Store(new(fmt.Errorf("controller at %w", err)))
+			rejection.Store(new(fmt.Errorf("controller at %w", err)))
 		}
 		return c, err
 	}
@@ -137,8 +137,8 @@ func dialOrSayWhy(ctx context.Context, o etcd.DialOptions) (metadata.Store, erro
 	switch {
 	case err == nil:
 		return store, nil
-	case refusal.Load() != nil:
-		return nil, *refusal.Load()
+	case rejection.Load() != nil:
+		return nil, *rejection.Load()
 	}
 	return nil, fmt.Errorf("%w at %v: %w", errNoController, o.Endpoints, err)
 }

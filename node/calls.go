@@ -19,7 +19,7 @@ var (
 	followCall     = rpc.DefineAs[follow.Question, follow.Answer](rpc.Question, "follow")
 	producersCall  = rpc.DefineAs[replication.ProducersRequest, []byte](rpc.WrappedResult, "producersAtStart")
 	failuresCall   = rpc.DefineAs[failuresRequest, []failures.Failure](rpc.Flat, "failures")
-	curvesCall     = rpc.DefineAs[curves.Question, *curves.Answer](rpc.Question, "curves")
+	graphsCall     = rpc.DefineAs[curves.Question, *curves.Answer](rpc.Question, "curves")
 	invalidateCall = rpc.DefineAs[shareInvalidation, bool](rpc.Question, "invalidateShareStates")
 	unreadCall     = rpc.DefineAs[[]lag.Position, []*lag.Unread](rpc.Question, "unread")
 )
@@ -32,7 +32,7 @@ func (n *Node) registerCalls() {
 	n.prober().Handle()
 	relayReportCall.Handle(n.calls, rpc.Infallible(func(context.Context, struct{}) peer.RelayReport { return n.relay.Report() }))
 	failuresCall.Handle(n.calls, rpc.Infallible(n.failuresHere))
-	curvesCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.curves.Answer(q) }))
+	graphsCall.Handle(n.calls, rpc.Infallible(func(_ context.Context, q curves.Question) *curves.Answer { return n.graphs.Answer(q) }))
 	invalidateCall.Handle(n.calls, rpc.Infallible(n.invalidateShareStatesHere))
 	unreadCall.Handle(n.calls, rpc.Infallible(n.lagMeter().Answer))
 	n.holds().Handle()
@@ -44,9 +44,9 @@ func (n *Node) holds() holds.Service {
 	return holds.Service{Partitions: n.partitions, Image: n.image, Calls: n.calls}
 }
 
-// answerCall responds to another node. The registry and the controller have routers of their own, because programs
+// handleCall responds to another node. The registry and the controller have routers of their own, because programs
 // can use these packages without a node. The controller also rejects the calls that are unknown.
-func (n *Node) answerCall(ctx context.Context, message []byte) []byte {
+func (n *Node) handleCall(ctx context.Context, message []byte) []byte {
 	switch name := rpc.NameOf(message); {
 	case n.calls.Handles(name):
 		return n.calls.Answer(ctx, message)

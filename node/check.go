@@ -74,7 +74,7 @@ func (n *Node) configure(o *Options) error {
 			return err
 		}
 	}
-	if n.dirs, err = datadir.Judge(survey(o, n.quorum)); err != nil {
+	if n.dirs, err = datadir.Judge(inspectDisks(o, n.quorum)); err != nil {
 		return err
 	}
 	n.onClose(closeDirectories, n.dirs.Release)
@@ -89,10 +89,10 @@ func (n *Node) configure(o *Options) error {
 	return nil
 }
 
-// survey looks at the disks.
-func survey(o *Options, q *quorum) datadir.Survey {
+// inspectDisks examines the log directories and the metadata directory.
+func inspectDisks(o *Options, q *quorum) datadir.Survey {
 	s := datadir.Look(o.FS, o.Config)
-	s.Imported = o.Store == nil && q.controller && hasLegacy(o.Config)
+	s.Imported = o.Store == nil && q.controller && hasImportedMetadata(o.Config)
 	if o.Store == nil && q.embeds() && o.Config.String("metadata.store") != "memory" {
 		s.LookAtMetadata(datadir.EtcdDir(o.Config))
 		s.MayJoin = o.Config.Bool("controller.quorum.auto.join.enable") && len(q.members)+len(q.contacts) > 1

@@ -25,24 +25,24 @@ func (c consoleCluster) Unread(ctx context.Context, positions []lag.Position) ma
 }
 
 func (c consoleCluster) Curves(ctx context.Context, broker int32, q curves.Question) *curves.Answer {
-	answer, err := curvesCall.Ask(ctx, c.n.calls, broker, q)
+	response, err := graphsCall.Ask(ctx, c.n.calls, broker, q)
 	if err != nil {
 		c.n.log.Debug().Err(err).Int32("broker", broker).Msg("the console has no curves of a broker")
 	}
-	return answer
+	return response
 }
 
-// recordCurves takes a sample in each tick until the node closes. It does so a moment after the tick
-// begins, so that a timer that is early does not count for the tick before.
-func (n *Node) recordCurves(now func() time.Time) {
+// recordGraphs takes a sample in each tick until the node closes. It does so a moment after the tick begins, so that a timer
+// that fires early does not count for the previous tick.
+func (n *Node) recordGraphs(now func() time.Time) {
 	const margin = 100 * time.Millisecond
-	n.curves.Record(now(), n.trafficSample())
+	n.graphs.Record(now(), n.trafficSample())
 	n.applications.Tick()
 	for pause := 0; backoff.Sleep(n.ctx, now().Truncate(curves.Step).Add(curves.Step+margin).Sub(now())) == nil; {
 		n.census.Tick()
 		n.applications.Tick()
 		if pause--; pause >= 0 {
-			n.curves.RecordTraffic(now(), n.trafficSample())
+			n.graphs.RecordTraffic(now(), n.trafficSample())
 		} else {
 			pause = n.recordSample(now()) / offsetsPerTick
 		}
@@ -56,7 +56,7 @@ const offsetsPerTick = 50_000
 func (n *Node) recordSample(now time.Time) (offsets int) {
 	sample := n.trafficSample()
 	offsets = n.addLagSample(sample)
-	n.curves.Record(now, sample)
+	n.graphs.Record(now, sample)
 	return offsets
 }
 

@@ -174,7 +174,7 @@ func TestDirectories(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all := survey(&Options{Config: v, FS: vfs.OS{}}, q)
+			all := inspectDisks(&Options{Config: v, FS: vfs.OS{}}, q)
 			for one := range names {
 				for two := range names {
 					tried++

@@ -42,7 +42,7 @@ const (
 )
 
 var (
-	CatchingUp, ReliesOn, LegacyFile = catchingUp, reliesOn, legacyFile
+	CatchingUp, ReliesOn, LegacyFile = catchingUp, reliesOn, importedMetadataFile
 	Lay, Tree, Identity              = lay, tree, identity
 )
 
@@ -71,7 +71,7 @@ func (n *Node) Parts() *Parts {
 func (n *Node) BrokerWarnings() error                             { return n.brokerWarnings() }
 func (n *Node) CertificateMetrics() prometheus.Collector          { return n.security.watcher }
 func (n *Node) CheckFirstTopics() error                           { return n.firstTopics.check() }
-func (n *Node) ConductChanged(c liveness.Conduct)                 { n.conductChanged(c) }
+func (n *Node) ConductChanged(c liveness.Conduct)                 { n.isolationPolicyChanged(c) }
 func (n *Node) ConsoleCluster() console.Cluster                   { return consoleCluster{n} }
 func (n *Node) FollowAPI(l followhttp.Follower) followhttp.Follow { return n.followAPI(l) }
 func (n *Node) LagMeter() lag.Meter                               { return n.lagMeter() }

@@ -24,7 +24,7 @@ func (n *Node) newFollow(o Options) {
 		},
 		EnsureTopic: func(ctx context.Context, name string) error { return n.handler.EnsureCoordinatorTopic(ctx, name) }, // the handler is made later
 	})
-	listeners := n.welcome(o.Config)
+	listeners := n.listenerAuthentication(o.Config)
 	n.follow = follow.New(follow.Options{
 		NodeID: n.id, Config: o.Config, Cluster: n.controller, Partitions: n.partitions, Coordinators: n.cutover,
 		Ask: func(ctx context.Context, broker int32, q follow.Question) (follow.Answer, error) {

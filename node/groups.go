@@ -139,7 +139,7 @@ func (n *Node) forgetDeleted(delta *metadata.Delta, img *metadata.Image) {
 		n.shares.Leader.ForgetStates()
 	}
 	// The image before counts, too: one delta may hold the deletion and the switch.
-	at := deletion{revision: img.Revision, image: n.controller.Image, asleep: img.Link().HoldsLogs() || n.controller.Image().Link().HoldsLogs()}
+	at := deletion{revision: img.Revision, image: n.controller.Image, standby: img.Link().HoldsLogs() || n.controller.Image().Link().HoldsLogs()}
 	groups := witnesses[*group.Shard]{n.groups, metadata.OffsetsTopic, at}
 	// Beside the metadata, whose goroutine must not wait for a shard.
 	n.background.Go(func() { n.forgetShared(gone, at) })
@@ -156,8 +156,8 @@ func (n *Node) forgetDeleted(delta *metadata.Delta, img *metadata.Image) {
 // deletion is the moment at which topics went.
 type deletion struct {
 	revision int64
-	// asleep says that the coordinators' logs were a source's.
-	asleep bool
+	// standby says that the coordinators' logs were copies of a source's logs.
+	standby bool
 	// image is the metadata now.
 	image func() *metadata.Image
 }
@@ -173,7 +173,7 @@ type witnesses[S runtime.Shard] struct {
 func (w witnesses[S]) Partitions() map[int32]bool {
 	all := w.Caller.Partitions()
 	t := w.image().Topic(w.topic)
-	maps.DeleteFunc(all, func(p int32, _ bool) bool { return t == nil || t.Created > w.revision || w.asleep && p < t.Followed() })
+	maps.DeleteFunc(all, func(p int32, _ bool) bool { return t == nil || t.Created > w.revision || w.standby && p < t.Followed() })
 	return all
 }
 
@@ -187,7 +187,7 @@ const (
 
 // tellShards tells the shards of a coordinator on this broker something that they must not miss.
 // One that cannot take it now is told again.
-func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], news runtime.Handler[S], failed func(partition int32, err error)) {
+func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], notify runtime.Handler[S], failed func(partition int32, err error)) {
 	told := make(map[int32]bool)
 	began := time.Now()
 	pause := backoff.Backoff{First: time.Second, Longest: time.Minute}
@@ -198,7 +198,7 @@ func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], news 
 				continue
 			}
 			inTime, cancel := context.WithTimeout(ctx, tellTimeout)
-			_, err := r.Call(inTime, p, news)
+			_, err := r.Call(inTime, p, notify)
 			cancel()
 			if ctx.Err() != nil {
 				return

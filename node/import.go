@@ -16,26 +16,26 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 )
 
-// legacyFile is beside the directory of the metadata, from the import of another cluster until this one has taken over its
-// metadata. Nobody else may read it: it has the users' credentials.
-func legacyFile(v *config.Values) string { return datadir.EtcdDir(v) + ".import" }
+// importedMetadataFile lies beside the metadata directory, from the import of another cluster until this cluster has taken
+// over the metadata. No other user may read the file, because it has the users' credentials.
+func importedMetadataFile(v *config.Values) string { return datadir.EtcdDir(v) + ".import" }
 
-func hasLegacy(v *config.Values) bool {
-	_, err := os.Stat(legacyFile(v))
+func hasImportedMetadata(v *config.Values) bool {
+	_, err := os.Stat(importedMetadataFile(v))
 	return err == nil
 }
 
-// legacyVersion is the form of the file.
-const legacyVersion = 1
+// importedMetadataVersion is the version of the file's format.
+const importedMetadataVersion = 1
 
-type legacyRecord struct {
-	V         int            `json:"v"`
-	ClusterID string         `json:"clusterId"`
-	Claim     metadata.Claim `json:"claim"`
-	Puts      []legacyPut    `json:"puts"`
+type importedMetadata struct {
+	V         int             `json:"v"`
+	ClusterID string          `json:"clusterId"`
+	Claim     metadata.Claim  `json:"claim"`
+	Puts      []importedEntry `json:"puts"`
 }
 
-type legacyPut struct {
+type importedEntry struct {
 	Key   string          `json:"key"`
 	Value json.RawMessage `json:"value"`
 }
@@ -43,7 +43,7 @@ type legacyPut struct {
 // Bequeath prepares the import of Apache Kafka's metadata: it stores the metadata for the controller that v describes.
 // At their first start, the controllers of the new cluster agree on whose copy to import.
 func Bequeath(v *config.Values, clusterID string, state *kraft.State) error {
-	record, err := newLegacy(v, clusterID, state)
+	record, err := newImportedMetadata(v, clusterID, state)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func Bequeath(v *config.Values, clusterID string, state *kraft.State) error {
 	if err != nil {
 		return err
 	}
-	name := legacyFile(v)
+	name := importedMetadataFile(v)
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ func Bequeath(v *config.Values, clusterID string, state *kraft.State) error {
 // CanInherit returns the reason why the metadata of an Apache Kafka cluster cannot be imported, or nil if it
 // can.
 func CanInherit(v *config.Values, clusterID string, state *kraft.State) error {
-	_, err := newLegacy(v, clusterID, state)
+	_, err := newImportedMetadata(v, clusterID, state)
 	return err
 }
 
-func newLegacy(v *config.Values, clusterID string, state *kraft.State) (*legacyRecord, error) {
+func newImportedMetadata(v *config.Values, clusterID string, state *kraft.State) (*importedMetadata, error) {
 	h, err := state.Inheritance()
 	if err != nil {
 		return nil, err
@@ -106,16 +106,16 @@ func newLegacy(v *config.Values, clusterID string, state *kraft.State) (*legacyR
 			claim.Voters = append(claim.Voters, o.ID)
 		}
 	}
-	record := &legacyRecord{V: legacyVersion, ClusterID: clusterID, Claim: claim}
+	record := &importedMetadata{V: importedMetadataVersion, ClusterID: clusterID, Claim: claim}
 	for _, op := range ops {
-		record.Puts = append(record.Puts, legacyPut{op.Key, op.Value})
+		record.Puts = append(record.Puts, importedEntry{op.Key, op.Value})
 	}
 	return record, nil
 }
 
 // inherit makes the store the cluster whose metadata was imported.
 func inherit(ctx context.Context, store metadata.Store, o *Options) error {
-	name := legacyFile(o.Config)
+	name := importedMetadataFile(o.Config)
 	data, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -123,12 +123,12 @@ func inherit(ctx context.Context, store metadata.Store, o *Options) error {
 	if err != nil {
 		return err
 	}
-	var record legacyRecord
+	var record importedMetadata
 	if err := json.Unmarshal(data, &record); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if record.V != legacyVersion {
-		return fmt.Errorf("%s: written in version %d, this gregor reads %d", name, record.V, legacyVersion)
+	if record.V != importedMetadataVersion {
+		return fmt.Errorf("%s: written in version %d, this gregor reads %d", name, record.V, importedMetadataVersion)
 	}
 	l := &controller.Legacy{ClusterID: record.ClusterID, Claim: record.Claim}
 	for _, p := range record.Puts {

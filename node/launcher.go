@@ -16,20 +16,20 @@ import (
 func (n *Node) attachToLauncher(serve func(*http.Server, net.Listener) error) {
 	n.admin = adminhttp.New(n.launcher.HTTPAddr)
 	n.onShutdown(closeHTTP, "http", n.admin.Close)
-	n.launcher.Attach(hooks.Node{Routes: n.admin, Serve: serve, Settle: n.settle})
+	n.launcher.Attach(hooks.Node{Routes: n.admin, Serve: serve, Settle: n.awaitStable})
 }
 
-func (n *Node) settle(ctx context.Context, running []int32) error {
+func (n *Node) awaitStable(ctx context.Context, running []int32) error {
 	if err := n.controller.CatchUp(ctx); err != nil {
 		return err
 	}
-	if err := n.controller.Await(ctx, func(img *metadata.Image) bool { return settledOn(img, running) }); err != nil {
+	if err := n.controller.Await(ctx, func(img *metadata.Image) bool { return isStableOn(img, running) }); err != nil {
 		return fmt.Errorf("waiting for new leaders, and for the replicas of the brokers %v to be in sync: %w", running, err)
 	}
 	return n.testAPI().AwaitBrokers(ctx)
 }
 
-func settledOn(img *metadata.Image, running []int32) bool {
+func isStableOn(img *metadata.Image, running []int32) bool {
 	for _, b := range img.Brokers() {
 		runs := slices.Contains(running, b.ID)
 		switch {

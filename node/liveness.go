@@ -41,7 +41,7 @@ func (n *Node) newMonitor(o Options) {
 		SessionTimeout: v.Duration("broker.session.timeout.ms"),
 		Stalled:        func() bool { return n.controller.WriteStalls(v.Duration("log.dir.stall.timeout.ms")) },
 		DiskStalled:    func() bool { return n.partitions != nil && n.partitions.Stalled() },
-		SilentLeaders:  silentLeaders, Commits: n.commits, Gone: n.memberGone, Changed: n.conductChanged,
+		SilentLeaders:  silentLeaders, Commits: n.commits, Gone: n.memberGone, Changed: n.isolationPolicyChanged,
 	})
 	n.monitor.Register(n.calls)
 }
@@ -70,7 +70,7 @@ func (n *Node) guard(v *config.Values) {
 	}
 }
 
-func (n *Node) conduct() liveness.Conduct {
+func (n *Node) isolationPolicy() liveness.Conduct {
 	if n.monitor == nil {
 		return liveness.Conduct{}
 	}
@@ -79,15 +79,15 @@ func (n *Node) conduct() liveness.Conduct {
 
 // writesAt and clientsAt adapt the broker's conduct to the callbacks of replication.Options and broker.Options.
 func (n *Node) writesAt(level liveness.Writes) func() bool {
-	return func() bool { return n.conduct().Writes >= level }
+	return func() bool { return n.isolationPolicy().Writes >= level }
 }
 
 func (n *Node) clientsAt(level liveness.Clients) func() bool {
-	return func() bool { return n.conduct().Clients >= level }
+	return func() bool { return n.isolationPolicy().Clients >= level }
 }
 
-// conductChanged must not block.
-func (n *Node) conductChanged(c liveness.Conduct) {
+// isolationPolicyChanged must not block.
+func (n *Node) isolationPolicyChanged(c liveness.Conduct) {
 	closeAll := c.Clients == liveness.CloseAll
 	n.turnsAway.Store(closeAll)
 	if n.serverMade.Load() {

@@ -95,9 +95,9 @@ func callOver(ctx context.Context, nodes *peer.Peers, id int32, message []byte) 
 	if err != nil {
 		return nil, err
 	}
-	answer := resp.(*kmsg.EnvelopeResponse)
-	if answer.ErrorCode != 0 {
-		return nil, kerr.ErrorForCode(answer.ErrorCode)
+	response := resp.(*kmsg.EnvelopeResponse)
+	if response.ErrorCode != 0 {
+		return nil, kerr.ErrorForCode(response.ErrorCode)
 	}
-	return answer.ResponseData, nil
+	return response.ResponseData, nil
 }

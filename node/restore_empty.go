@@ -21,8 +21,8 @@ type ClusterData struct {
 
 // LookForClusterData changes nothing. The cluster is empty if the result is the zero value.
 func LookForClusterData(ctx context.Context, v *config.Values) (ClusterData, error) {
-	survey := datadir.Look(vfs.OS{}, v)
-	for _, dir := range survey.Logs {
+	disks := datadir.Look(vfs.OS{}, v)
+	for _, dir := range disks.Logs {
 		if dir.Err != nil || dir.Ours || dir.Logs || dir.Kafka != "" {
 			return ClusterData{Own: true}, dir.Err
 		}

@@ -13,7 +13,7 @@ func (n *Node) newSpares() *reversedial.Controller {
 
 // offerConnections lets separate controllers call this broker.
 func (n *Node) offerConnections() {
-	b := &reversedial.Broker{Cluster: n.controller, Process: n.incarnation, Dial: n.security.toControllers, Answer: n.answerCall, Log: n.log}
+	b := &reversedial.Broker{Cluster: n.controller, Process: n.incarnation, Dial: n.security.toControllers, Answer: n.handleCall, Log: n.log}
 	b.Run(n.ctx)
 }
 

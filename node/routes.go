@@ -44,7 +44,7 @@ func (n *Node) routeAdminCalls(v *config.Values) {
 	n.adminCalls = n.guards(v).OverKafka(routes)
 }
 
-func (n *Node) answerAdminCall(ctx context.Context, who auth.Requester, call []byte) ([]byte, error) {
+func (n *Node) handleAdminCall(ctx context.Context, who auth.Requester, call []byte) ([]byte, error) {
 	return n.adminCalls.Answer(ctx, who, call)
 }
 
@@ -133,7 +133,7 @@ func (n *Node) brokerOffer(o *Options, server *broker.Metrics) service.Offer {
 		Metrics: []prometheus.Collector{
 			&metrics.Coordinators{
 				Groups: n.groups, GroupEvents: &n.groupEvents, Transactions: n.txns, TxnEvents: &n.txnEvents, Shares: n.shares, DeadLetters: n.deadLetters,
-				Schemas: n.schemas, SchemaServer: n.registry, Markers: n.markers.Pending, Verifications: &n.verifications, HandedOn: &n.handedOn,
+				Schemas: n.schemas, SchemaServer: n.registry, Markers: n.markers.Pending, Verifications: &n.verifications, HandedOn: &n.forwarded,
 				Producers: n.partitions.ProducerStats, MaxTimeout: o.Config.Duration("transaction.max.timeout.ms"), Now: o.Now,
 			},
 			metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier},

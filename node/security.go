@@ -81,7 +81,7 @@ func (n *Node) secureListeners(v *config.Values) error {
 			n.log.Warn().Str("listener", name).Msg("the configuration has keys for a listener that does not exist")
 		}
 	}
-	n.warnOfOpenDoors(v, all)
+	n.warnOfIneffectiveSecurity(v, all)
 	if err := s.listeners[strings.ToUpper(v.InterBrokerListener())].CheckOwnCertificate(); err != nil && !n.quorum.alone() {
 		n.log.Warn().Str("listener", v.InterBrokerListener()).Msg(err.Error())
 	}

@@ -9,16 +9,15 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/users"
 )
 
-// warnOfOpenDoors tells at each start of settings that look as if they kept somebody out
-// and do not.
-func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
+// warnOfIneffectiveSecurity warns at each start of settings that seem to restrict access but do not.
+func (n *Node) warnOfIneffectiveSecurity(v *config.Values, listeners []config.Listener) {
 	warn := func(key, text string) {
 		n.log.Warn().Str("key", key).Str("from", v.Origin(key).String()).Msg(text)
 	}
 	var open []string // where nobody has to say who he is
 	withTLS := false
 	for _, l := range listeners {
-		anonymous := servesStrangers(v, l.Name, l.Protocol)
+		anonymous := servesUnauthenticated(v, l.Name, l.Protocol)
 		if anonymous && !onLoopback(l) {
 			open = append(open, l.Name)
 		}
@@ -72,8 +71,8 @@ func (n *Node) warnOfOpenDoors(v *config.Values, listeners []config.Listener) {
 	}
 }
 
-// servesStrangers says whether clients of a listener need not say who they are.
-func servesStrangers(v *config.Values, listener, protocol string) bool {
+// servesUnauthenticated reports whether a listener accepts clients without authentication.
+func servesUnauthenticated(v *config.Values, listener, protocol string) bool {
 	asks, _ := v.ForListener(listener, "ssl.client.auth")
 	return protocol == "PLAINTEXT" || protocol == "SSL" && !strings.EqualFold(asks, "required")
 }

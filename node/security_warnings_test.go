@@ -50,7 +50,7 @@ func TestWarnOfOpenDoors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			n.warnOfOpenDoors(v, listeners)
+			n.warnOfIneffectiveSecurity(v, listeners)
 			if got := log.text(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 				t.Errorf("said %q, want %q", got, c.want)
 			}

@@ -15,7 +15,7 @@ import (
 // newGate knows the users of HTTP as the clients' listeners know theirs: by the passwords,
 // the tokens and the certificates that do on any of them.
 func (n *Node) newGate(v *config.Values) *webaccess.Gate {
-	o := webaccess.Options{Scram: n.security.scram, Authorizer: n.access, Welcome: n.welcome(v), Testing: n.faults != nil}
+	o := webaccess.Options{Scram: n.security.scram, Authorizer: n.access, Welcome: n.listenerAuthentication(v), Testing: n.faults != nil}
 	o.Failed = func(from netip.Addr) { // without the name, which may be a password in the wrong field
 		n.log.Info().Str("error", "wrong user name or password over HTTP").Stringer("client", from).Msg("failed authentication")
 	}
@@ -53,8 +53,8 @@ func (n *Node) newGate(v *config.Values) *webaccess.Gate {
 	return webaccess.New(o)
 }
 
-// welcome asks the listeners each time, so that HTTP follows a change of theirs when they take it up.
-func (n *Node) welcome(v *config.Values) func() webaccess.Welcome {
+// listenerAuthentication asks the listeners each time, so that HTTP follows a change as soon as the listeners apply it.
+func (n *Node) listenerAuthentication(v *config.Values) func() webaccess.Welcome {
 	forClients, brokers := n.forClients(v), v.InterBrokerListener()
 	demandsLogin := func(l listener) bool { return n.security.listeners[l.Name].DemandsLogin() }
 	return func() webaccess.Welcome {

@@ -26,7 +26,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	case errors.Is(in.aclsErr, source.ErrNoAuthorizer):
 		return Part{Name: aclsPart, Note: noACLsNote}, nil
 	case in.aclsErr != nil:
-		part, err := unanswered(aclsPart, "DESCRIBE on the cluster", in.aclsErr)
+		part, err := unavailablePart(aclsPart, "DESCRIBE on the cluster", in.aclsErr)
 		if err == nil && img.HasCopiedACLs() { // one that was revoked there would let somebody in here
 			err = errors.New("Copied ACLs may be out of date: the link has lost DESCRIBE on the cluster.")
 		}
@@ -99,7 +99,7 @@ func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from
 		in.closed = append(in.closed, t)
 		in.access.ACLs = append(in.access.ACLs, metadata.ACL{ACLResource: topicResource(metadata.ACLPatternLiteral, t.Name), ACLEntry: denyReading})
 	}
-	var doubtful []metadata.ID
+	var unconfirmed []metadata.ID
 	opens := s.opensTopic(img, in.access)
 	for _, t := range img.Topics() {
 		switch {
@@ -107,10 +107,10 @@ func (s *Service) closeGoneTopics(ctx context.Context, img *metadata.Image, from
 		case t.Gone && in.view.ByID[t.ID] == nil:
 			deny(t)
 		default: // the source may have deleted the topic just before it listed the ACLs
-			doubtful = append(doubtful, t.ID)
+			unconfirmed = append(unconfirmed, t.ID)
 		}
 	}
-	deleted, err := from.Deleted(ctx, doubtful)
+	deleted, err := from.Deleted(ctx, unconfirmed)
 	for _, id := range deleted {
 		deny(img.TopicByID(id))
 	}
@@ -153,7 +153,7 @@ func closedWarnings(img *metadata.Image) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"Only super users can read these topics, which were deleted or closed at the source: " + first(maxTroubles, names) + ". To open one, " +
+	return []string{"Only super users can read these topics, which were deleted or closed at the source: " + first(maxProblems, names) + ". To open one, " +
 		"check its other ACLs, and run `gregor kafka-acls --remove --deny-principal 'User:*' --operation Read --topic NAME`."}
 }
 

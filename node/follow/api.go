@@ -83,13 +83,13 @@ type Status struct {
 	Parts          []Part        `json:"parts"`
 	// Warnings need the operator's attention, although the link works.
 	Warnings []string `json:"warnings,omitempty"`
-	// Troubles are the errors and warnings of the link and of all topics, limited to the first maxTroubles.
+	// Troubles are the errors and warnings of the link and of all topics, limited to the first maxProblems.
 	Troubles []Trouble `json:"troubles"`
 	// Switch is the last one that was asked for.
 	Switch metadata.LinkSwitch `json:"switch,omitzero"`
 	// Awaited says what a switch that is under way waits for.
 	Awaited string `json:"awaited,omitempty"`
-	// Strays counts the records that the source got after the switch, up to maxStrays.
+	// Strays counts the late writes, which the source got after the cutover, up to maxLateWrites.
 	Strays int `json:"strays"`
 	// MoreStrays says that the search has ended at its limit.
 	MoreStrays bool `json:"moreStrays,omitempty"`
@@ -192,7 +192,7 @@ type StraysRequest struct {
 
 // Strays are records that the source got after the switch.
 type Strays struct {
-	// Records are the first maxStrays, or fewer if they are large. More says that there are others.
+	// Records are the first maxLateWrites records, or fewer if they are large. More says that there are others.
 	Records []Stray `json:"records"`
 	More    bool    `json:"more,omitempty"`
 	// Written counts those that were appended here.
@@ -218,7 +218,7 @@ type Figures struct {
 	Lag
 	// Troubles counts the errors and warnings of these mirror topics. The link coordinator adds those of the link.
 	Troubles int
-	// Strays is 0 but on the broker that has the duty.
+	// Strays is 0 except on the link coordinator.
 	Strays int
 	// ForwardedBatches and ForwardedBytes count what was acknowledged, and ForwardErrors the batches that the link or the source has failed.
 	ForwardedBatches, ForwardedBytes, ForwardErrors int64

@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-// batchAnswer is what this cluster has before a resumption.
-type batchAnswer struct {
+// batchResponse describes what this cluster has before a resumption.
+type batchResponse struct {
 	// End is this log's last leader epoch up to the resumption's, and where that epoch ends.
 	End replication.EpochEnd `json:"End"`
 	// Summary is that of the batch before the resumption, or before End if that is lower. It is zero if the log no longer has the batch.
@@ -22,15 +22,15 @@ type batchAnswer struct {
 }
 
 // askBatchBefore asks the partition's present leader.
-func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchAnswer, error) {
+func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchResponse, error) {
 	img := s.o.Cluster.Image()
 	leader, _ := img.TopicByID(at.Topic).LeaderOf(at.Partition)
 	if leader < 0 {
-		return batchAnswer{}, errors.New("it has no leader here")
+		return batchResponse{}, errors.New("it has no leader here")
 	}
 	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), BatchBefore: &at})
 	if a.Batch == nil { // COMPAT(0.4): also from a leader of version 0.4, which does not know the question
-		return batchAnswer{End: unknownEnd}, err
+		return batchResponse{End: unknownEnd}, err
 	}
 	return *a.Batch, err
 }
@@ -38,20 +38,20 @@ func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchAnswe
 var unknownEnd = replication.EpochEnd{Epoch: replication.NoEpoch, EndOffset: replication.Unknown}
 
 // batchBefore fails if this broker does not lead the partition.
-func (s *Service) batchBefore(ctx context.Context, at *resumption) (*batchAnswer, error) {
+func (s *Service) batchBefore(ctx context.Context, at *resumption) (*batchResponse, error) {
 	part, err := s.o.Partitions.PartitionByID(at.Topic, at.Partition)
 	if err != nil {
 		return nil, err
 	}
 	// A stalled disk must not hold up the other comparisons.
-	read := replication.InEachDir(ctx, []*replication.Partition{part}, func(ctx context.Context, _ []int) []replication.Outcome[*batchAnswer] {
+	read := replication.InEachDir(ctx, []*replication.Partition{part}, func(ctx context.Context, _ []int) []replication.Outcome[*batchResponse] {
 		a, err := readBefore(ctx, part, at)
-		return []replication.Outcome[*batchAnswer]{{Value: a, Err: err}}
+		return []replication.Outcome[*batchResponse]{{Value: a, Err: err}}
 	})[0]
 	if errors.Is(read.Err, kerr.NotLeaderForPartition) {
 		return nil, read.Err
 	}
-	a := cmp.Or(read.Value, &batchAnswer{End: unknownEnd})
+	a := cmp.Or(read.Value, &batchResponse{End: unknownEnd})
 	if read.Err != nil && !errors.Is(read.Err, kerr.OffsetOutOfRange) {
 		a.Unreadable = read.Err.Error()
 	}
@@ -59,7 +59,7 @@ func (s *Service) batchBefore(ctx context.Context, at *resumption) (*batchAnswer
 }
 
 // readBefore returns the epoch's end even if the batch cannot be read.
-func readBefore(ctx context.Context, part *replication.Partition, at *resumption) (*batchAnswer, error) {
+func readBefore(ctx context.Context, part *replication.Partition, at *resumption) (*batchResponse, error) {
 	led, leads := part.Led()
 	if !leads {
 		return nil, kerr.NotLeaderForPartition
@@ -68,7 +68,7 @@ func readBefore(ctx context.Context, part *replication.Partition, at *resumption
 	if err != nil {
 		return nil, err
 	}
-	a := &batchAnswer{End: end}
+	a := &batchResponse{End: end}
 	offset := min(at.Offset, a.End.EndOffset)
 	if offset <= 0 {
 		return a, nil

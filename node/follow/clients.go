@@ -23,8 +23,8 @@ const (
 // sourceClients are the source's clients that wait at this cluster after a failed switch, by their digests.
 // The handlers send them back to their bootstrap address; see broker/handler/mirror_return.go.
 type sourceClients struct {
-	// news holds a token when unannounced has entries.
-	news chan struct{}
+	// wake holds a token when unannounced has entries.
+	wake chan struct{}
 
 	mu          sync.Mutex
 	until       map[uint64]time.Time
@@ -45,7 +45,7 @@ func (s *Service) NoteSourceClient(host, principal, clientID string) {
 	defer c.mu.Unlock()
 	if c.until[digest].Sub(now) < clientMemory/2 && len(c.unannounced) < maxClients && c.add(now, digest) {
 		c.unannounced = append(c.unannounced, digest)
-		token(c.news)
+		token(c.wake)
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *sourceClients) count() int {
 func (n *session) announceClients(ctx context.Context) {
 	for {
 		select {
-		case <-n.clients.news:
+		case <-n.clients.wake:
 		case <-ctx.Done():
 			return
 		}

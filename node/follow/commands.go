@@ -27,7 +27,7 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 		return nil, err
 	}
 	if problem := link.Problem(); problem != "" {
-		return nil, refuse(kerr.InvalidRequest, "%s", problem)
+		return nil, reject(kerr.InvalidRequest, "%s", problem)
 	}
 	if err := s.o.Cluster.CatchUp(ctx); err != nil {
 		return nil, decided(metadata.Outcome{}, err)
@@ -41,54 +41,54 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	img := s.o.Cluster.Image()
 	link.LowProducerIDs = img.GaveLowProducerIDs()
 	if problem := img.LinkProblem(link); problem != "" {
-		return nil, refuse(kerr.PolicyViolation, "%s", problem)
+		return nil, reject(kerr.PolicyViolation, "%s", problem)
 	}
-	survey := &Survey{Cluster: view.Cluster, Brokers: len(view.Brokers)}
-	if survey.Release, err = from.Release(ctx); err != nil {
-		return nil, refuse(kerr.InvalidRequest, "The source cannot be followed: %v", err)
+	inspected := &Survey{Cluster: view.Cluster, Brokers: len(view.Brokers)}
+	if inspected.Release, err = from.Release(ctx); err != nil {
+		return nil, reject(kerr.InvalidRequest, "The source cannot be followed: %v", err)
 	}
 	if r.Topics == "" && (r.Groups == "" && !r.Forward || r.Groups == metadata.GroupsByLog) {
-		if err := preferLog(ctx, from, view, &link, survey); err != nil {
+		if err := preferLog(ctx, from, view, &link, inspected); err != nil {
 			return nil, err
 		}
 	}
 	if err := checkNotMoved(img, &link, view); err != nil {
 		return nil, err
 	}
-	if err := checkHiddenGroups(ctx, from, &link, survey); err != nil {
+	if err := checkHiddenGroups(ctx, from, &link, inspected); err != nil {
 		return nil, err
 	}
-	if err := s.checkOwnGroups(ctx, &link, r, survey); err != nil {
+	if err := s.checkOwnGroups(ctx, &link, r, inspected); err != nil {
 		return nil, err
 	}
 	in := s.inspect(ctx, &link, from, view)
-	survey.Groups, survey.Parts = link.Groups, in.parts
-	survey.count(in.topics)
-	survey.Warnings = append(survey.Warnings, s.warnings(ctx, img, from, in, &link)...)
+	inspected.Groups, inspected.Parts = link.Groups, in.parts
+	inspected.count(in.topics)
+	inspected.Warnings = append(inspected.Warnings, s.warnings(ctx, img, from, in, &link)...)
 	if r.Forward {
 		warnings, err := s.checkForwarding(ctx, &link, from, in, r.DryRun)
 		if err != nil {
 			return nil, err
 		}
-		survey.Warnings = append(survey.Warnings, warnings...)
-		survey.Parts = append(survey.Parts, Part{Name: "forwarding", Followed: true})
+		inspected.Warnings = append(inspected.Warnings, warnings...)
+		inspected.Parts = append(inspected.Parts, Part{Name: "forwarding", Followed: true})
 	}
 	if r.DryRun {
-		return survey, nil
+		return inspected, nil
 	}
-	return survey, decided(s.o.Cluster.AddLink(ctx, link))
+	return inspected, decided(s.o.Cluster.AddLink(ctx, link))
 }
 
 // reach connects to a link's source. The caller closes it.
 func (s *Service) reach(ctx context.Context, link *metadata.Link) (*source.Source, *source.View, error) {
 	from, err := s.connect(link)
 	if err != nil {
-		return nil, nil, refuse(kerr.InvalidRequest, "The source's settings are not usable: %v", err)
+		return nil, nil, reject(kerr.InvalidRequest, "The source's settings are not usable: %v", err)
 	}
 	view, err := from.Refresh(ctx)
 	if err != nil {
 		from.Close()
-		return nil, nil, refuse(kerr.InvalidRequest, "Broker %d cannot reach the source: %v", s.o.NodeID, err)
+		return nil, nil, reject(kerr.InvalidRequest, "Broker %d cannot reach the source: %v", s.o.NodeID, err)
 	}
 	return from, view, nil
 }
@@ -108,12 +108,12 @@ func unreadable(ctx context.Context, from *source.Source, topics []*source.Topic
 	for _, t := range topics {
 		ids = append(ids, t.ID)
 	}
-	answers := from.Readable(ctx, ids)
+	responses := from.Readable(ctx, ids)
 	for _, t := range topics {
-		if lacksRight(answers[t.ID]) {
+		if lacksRight(responses[t.ID]) {
 			denied = append(denied, t.Name)
-		} else if answers[t.ID] != nil {
-			err = fmt.Errorf("%s: %w", t.Name, answers[t.ID])
+		} else if responses[t.ID] != nil {
+			err = fmt.Errorf("%s: %w", t.Name, responses[t.ID])
 		}
 	}
 	return denied, err
@@ -136,36 +136,36 @@ func checkNotMoved(img *metadata.Image, link *metadata.Link, view *source.View) 
 		hadLink := img.FirstProducerID() > 0
 		isNew := func(t *source.Topic) bool { return !metadata.IsInternal(t.Name) && img.Topic(t.Name) == nil }
 		if hadLink && inUse && link.Groups != metadata.GroupsNone && !slices.ContainsFunc(topicsOf(view, follows), isNew) {
-			return refuse(kerr.PolicyViolation, "This cluster has had a link before, and the source has no topic that this cluster lacks. "+
+			return reject(kerr.PolicyViolation, "This cluster has had a link before, and the source has no topic that this cluster lacks. "+
 				"The link would only replace the groups here. Nothing was changed. To follow without groups, add --groups none.")
 		}
 		return nil
 	}
-	return refuse(kerr.PolicyViolation, "This cluster has already switched over from that source: %s came from there. Nothing was changed. "+
+	return reject(kerr.PolicyViolation, "This cluster has already switched over from that source: %s came from there. Nothing was changed. "+
 		"To follow other topics of the source, name them with --topics. To start again, first delete the topics here.", some(moved))
 }
 
 // checkHiddenGroups refuses a link that would promise offsets and copy none. Groups without offsets skip records after the switch.
-func checkHiddenGroups(ctx context.Context, from *source.Source, link *metadata.Link, survey *Survey) error {
+func checkHiddenGroups(ctx context.Context, from *source.Source, link *metadata.Link, inspected *Survey) error {
 	if link.Groups != metadata.GroupsByOffsets {
 		return nil
 	}
 	hides, err := from.HidesGroup(ctx, anyName)
 	if err != nil {
-		return refuse(kerr.InvalidRequest, "The source does not say whether its groups may be described: %v", err)
+		return reject(kerr.InvalidRequest, "The source does not say whether its groups may be described: %v", err)
 	}
 	if !hides {
 		return nil
 	}
 	if seen, _ := from.Offsets(ctx); len(seen) == 0 {
-		return refuse(kerr.PolicyViolation, "The link's user sees no group, so no offsets would be copied. Give it DESCRIBE on groups, or follow only records with --groups none.")
+		return reject(kerr.PolicyViolation, "The link's user sees no group, so no offsets would be copied. Give it DESCRIBE on groups, or follow only records with --groups none.")
 	}
-	survey.Warnings = append(survey.Warnings, "The link's user may not see all groups. Those that it does not see have no offsets after the cutover.")
+	inspected.Warnings = append(inspected.Warnings, "The link's user may not see all groups. Those that it does not see have no offsets after the cutover.")
 	return nil
 }
 
 // checkOwnGroups refuses a link that would delete groups which nobody has given up.
-func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r AddRequest, survey *Survey) error {
+func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r AddRequest, inspected *Survey) error {
 	if link.Groups == metadata.GroupsNone {
 		return nil
 	}
@@ -175,14 +175,14 @@ func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r Add
 	case err != nil:
 		return fmt.Errorf("this cluster's own groups cannot be listed: %w", err)
 	case own.Open > 0:
-		return refuse(kerr.PolicyViolation, "This cluster has open transactions of its own. Let them end, or follow only records with --groups none.")
+		return reject(kerr.PolicyViolation, "This cluster has open transactions of its own. Let them end, or follow only records with --groups none.")
 	case len(names) == 0 || r.ReplaceGroups && !r.DryRun:
 		return nil
 	case r.DryRun:
-		survey.Warnings = append(survey.Warnings, fmt.Sprintf("This cluster has groups or transactional ids of its own: %s. With --replace-groups they are deleted.", some(names)))
+		inspected.Warnings = append(inspected.Warnings, fmt.Sprintf("This cluster has groups or transactional ids of its own: %s. With --replace-groups they are deleted.", some(names)))
 		return nil
 	}
-	return refuse(kerr.PolicyViolation, "This cluster has groups or transactional ids of its own: %s. The source's would take their place. "+
+	return reject(kerr.PolicyViolation, "This cluster has groups or transactional ids of its own: %s. The source's would take their place. "+
 		"Add --replace-groups to delete them, or follow only records with --groups none.", some(names))
 }
 
@@ -202,9 +202,9 @@ func (s *Service) named(ctx context.Context, name string) (*metadata.Image, *met
 	img := s.o.Cluster.Image()
 	switch l := img.Link(); {
 	case l == nil:
-		return nil, nil, refuse(kerr.ResourceNotFound, "This cluster has no link.")
+		return nil, nil, reject(kerr.ResourceNotFound, "This cluster has no link.")
 	case l.Name != name:
-		return nil, nil, refuse(kerr.ResourceNotFound, "There is no link %q. This cluster's is %s.", name, l.Name)
+		return nil, nil, reject(kerr.ResourceNotFound, "There is no link %q. This cluster's is %s.", name, l.Name)
 	}
 	return img, img.Link(), nil
 }
@@ -216,7 +216,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 		return err
 	}
 	if link.Switching() {
-		return refuse(kerr.PolicyViolation, "The link is switching. Wait for the end of the cutover, or cancel it with `gregor follow switch %s --cancel`.", name)
+		return reject(kerr.PolicyViolation, "The link is switching. Wait for the end of the cutover, or cancel it with `gregor follow switch %s --cancel`.", name)
 	}
 	next := *link
 	if c.Paused != nil && *c.Paused != link.Paused {
@@ -238,10 +238,10 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 		next.Properties = *c.Properties
 	} else if source.HasLogin(link.Properties) && slices.ContainsFunc(c.Servers, func(a string) bool { return !slices.Contains(link.Servers, a) }) {
 		// Whoever listens there would learn the password before the cluster's id can be asked for.
-		return refuse(kerr.PolicyViolation, "The stored password is sent to no new address. Give the credentials again with --source-config.")
+		return reject(kerr.PolicyViolation, "The stored password is sent to no new address. Give the credentials again with --source-config.")
 	}
 	if problem := next.Problem(); problem != "" {
-		return refuse(kerr.InvalidRequest, "%s", problem)
+		return reject(kerr.InvalidRequest, "%s", problem)
 	}
 	if !sameSource(link, &next) {
 		from, _, err := s.reach(ctx, &next)
@@ -258,7 +258,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 	}
 	// A controller of version 0.3.0 drops these fields without an error. COMPAT(0.3)
 	if now := s.o.Cluster.Image().Link(); c.Acknowledge && now != nil && now.Acknowledgements < next.Acknowledgements {
-		return refuse(kerr.PolicyViolation, "The controller's version cannot store an acknowledgement. Upgrade all nodes first.")
+		return reject(kerr.PolicyViolation, "The controller's version cannot store an acknowledgement. Upgrade all nodes first.")
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 // meanwhile gives the error of a link that somebody else has changed a code that askers know.
 func meanwhile(err error) error {
 	if errors.Is(err, kerr.InvalidUpdateVersion) {
-		return refuse(kerr.PolicyViolation, "%v Try again.", err)
+		return reject(kerr.PolicyViolation, "%v Try again.", err)
 	}
 	return err
 }
@@ -283,14 +283,14 @@ func (s *Service) Remove(ctx context.Context, name string, force bool) error {
 			return err
 		}
 		if err := s.sourceHasAll(ctx, img, link); err != nil {
-			return refuse(kerr.PolicyViolation, "Removing a link before the cutover deletes its topics here, and they may be the last copies: %v "+
+			return reject(kerr.PolicyViolation, "Removing a link before the cutover deletes its topics here, and they may be the last copies: %v "+
 				"Keep them with `gregor follow switch %s --now`, or add --force.", err, name)
 		}
 		if err := s.checkTrialTransactions(ctx, link); err != nil {
 			return err
 		}
 		if n := s.clients.count(); n > 0 && link.GaveUp() {
-			return refuse(kerr.PolicyViolation, "Clients of the source were still connected to this cluster in the last %v (%d seen). Without the link they "+
+			return reject(kerr.PolicyViolation, "Clients of the source were still connected to this cluster in the last %v (%d seen). Without the link they "+
 				"would create topics and write here. Point their bootstrap address to the source and try again, or add --force.", clientMemory, n)
 		}
 	}
@@ -307,7 +307,7 @@ func (s *Service) checkTrialTransactions(ctx context.Context, link *metadata.Lin
 		return fmt.Errorf("this cluster's own transactions cannot be listed: %w", err)
 	}
 	if own.Open > 0 {
-		return refuse(kerr.PolicyViolation, "This cluster has open transactions of its own, and they would hang. Let them end first.")
+		return reject(kerr.PolicyViolation, "This cluster has open transactions of its own, and they would hang. Let them end first.")
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (due dueComparisons) request() *replication.FetchRequest {
 }
 
 // judge reports false if the response had no room for the batch.
-func (n comparer) judge(c *comparison, got *replication.Fetched) (answered bool) {
+func (n comparer) judge(c *comparison, got *replication.Fetched) (responded bool) {
 	there, _, noBatch := protocol.NextBatch(got.Records)
 	var why error
 	switch {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// surveyEvery is how often a broker looks at the shadows that it leads.
-	surveyEvery = time.Second
+	// monitorEvery is how often a broker checks the mirror partitions that it leads.
+	monitorEvery = time.Second
 	// routePause is the least time between two routings, each of which looks at all replicas here.
 	routePause = 10 * time.Millisecond
 	// refreshEvery is how often a broker asks for the source's metadata without a reason. With a reason
@@ -21,13 +21,13 @@ const (
 	mostRefreshPause  = time.Second
 	// stuckAfter is how long a shadow stands behind the source without an error until it is looked into.
 	stuckAfter = 2 * time.Second
-	// rateWindow is how many surveys the rate is the mean of.
+	// rateWindow is the number of samples over which monitorMirrors averages the rate.
 	rateWindow = 5
 )
 
 // led is the shadows that a broker leads.
 type led struct {
-	shadows          []replication.Shadow
+	mirrors          []replication.Shadow
 	bytesPerSecond   int64
 	firstCopySeconds int64
 }
@@ -37,7 +37,7 @@ func (n *session) watchImage(ctx context.Context) {
 	for n.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img != seen }) == nil && ctx.Err() == nil {
 		seen = n.o.Cluster.Image()
 		token(n.reroute)
-		token(n.resumed.news)
+		token(n.resumed.wake)
 	}
 }
 
@@ -71,12 +71,12 @@ func (n *session) watchSource(ctx context.Context) {
 
 // copy routes the shadows that this broker leads. What may wait for others runs beside it.
 func (n *session) copy(ctx context.Context) {
-	surveyed := make(chan struct{})
+	monitorDone := make(chan struct{})
 	go func() {
-		defer close(surveyed)
-		n.survey(ctx)
+		defer close(monitorDone)
+		n.monitorMirrors(ctx)
 	}()
-	defer func() { <-surveyed }()
+	defer func() { <-monitorDone }()
 	for backoff.Sleep(ctx, routePause) == nil {
 		select {
 		case <-n.reroute:
@@ -97,15 +97,15 @@ func (n *session) copy(ctx context.Context) {
 	}
 }
 
-// survey looks after the shadows that this broker leads.
-func (n *session) survey(ctx context.Context) {
+// monitorMirrors periodically checks the mirror partitions that this broker leads.
+func (n *session) monitorMirrors(ctx context.Context) {
 	type sample struct {
 		at    time.Time
 		bytes int64
 	}
 	var samples []sample
 	var firstCopy firstCopyMeter
-	due := time.NewTicker(surveyEvery)
+	due := time.NewTicker(monitorEvery)
 	defer due.Stop()
 	stood := map[metadata.PartitionID]int64{}
 	for {
@@ -117,21 +117,21 @@ func (n *session) survey(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		now := &led{shadows: n.copier.Shadows()}
-		now.firstCopySeconds = firstCopy.secondsLeft(time.Now(), now.shadows)
+		now := &led{mirrors: n.copier.Shadows()}
+		now.firstCopySeconds = firstCopy.secondsLeft(time.Now(), now.mirrors)
 		if len(samples) > 1 {
 			first, last := samples[0], samples[len(samples)-1]
-			now.bytesPerSecond = int64(float64(last.bytes-first.bytes) / max(last.at.Sub(first.at), surveyEvery).Seconds())
+			now.bytesPerSecond = int64(float64(last.bytes-first.bytes) / max(last.at.Sub(first.at), monitorEvery).Seconds())
 		}
 		n.led.Store(now)
-		n.raiseWanted(ctx, now.shadows)
-		stood = n.skipGaps(ctx, now.shadows, stood)
+		n.raiseWanted(ctx, now.mirrors)
+		stood = n.skipGaps(ctx, now.mirrors, stood)
 	}
 }
 
-func (n *session) raiseWanted(ctx context.Context, shadows []replication.Shadow) {
+func (n *session) raiseWanted(ctx context.Context, mirrors []replication.Shadow) {
 	var raises []metadata.EpochRaise
-	for _, s := range shadows {
+	for _, s := range mirrors {
 		if s.WantsEpoch > s.LeaderEpoch {
 			raises = append(raises, metadata.EpochRaise{PartitionID: s.PartitionID, Epoch: s.WantsEpoch})
 		}
@@ -150,14 +150,14 @@ func (n *session) raise(ctx context.Context, raises []metadata.EpochRaise) {
 	}
 }
 
-// skipGaps lets compacted shadows reach the end of a log whose last batch the source's compaction has
-// removed. It is told where shadows stood behind the source before, and returns where they do now.
-func (n *session) skipGaps(ctx context.Context, shadows []replication.Shadow, before map[metadata.PartitionID]int64) map[metadata.PartitionID]int64 {
+// skipGaps lets compacted mirror partitions reach the end of a log whose last batch the source's compaction has removed. It
+// gets the offsets at which partitions were behind the source before, and returns the offsets at which they are behind now.
+func (n *session) skipGaps(ctx context.Context, mirrors []replication.Shadow, before map[metadata.PartitionID]int64) map[metadata.PartitionID]int64 {
 	img, link := n.link()
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	stands := map[metadata.PartitionID]int64{}
-	for _, s := range shadows {
+	for _, s := range mirrors {
 		t := img.TopicByID(s.Topic)
 		if !link.Copies() || t == nil || s.End >= s.SourceEnd || s.Trouble != "" || s.SinceCaughtUp < stuckAfter || !n.o.Config.Topic(t.Configs).Compact {
 			continue

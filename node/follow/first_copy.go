@@ -19,11 +19,11 @@ type firstCopyMeter struct {
 }
 
 // secondsLeft takes a new reading. It returns 0 if no first copy is known, and timeleft.Unknown if the lag does not shrink.
-func (m *firstCopyMeter) secondsLeft(now time.Time, shadows []replication.Shadow) int64 {
+func (m *firstCopyMeter) secondsLeft(now time.Time, mirrors []replication.Shadow) int64 {
 	before := m.copying
 	m.copying = map[metadata.PartitionID]replication.Shadow{}
 	var left int64
-	for _, s := range shadows {
+	for _, s := range mirrors {
 		if s.SourceEnd == replication.Unknown {
 			continue
 		}
@@ -56,8 +56,8 @@ func slowerOf(a, b int64) int64 {
 // firstCopyOf returns nil if every mirror partition has caught up once.
 func firstCopyOf(img *metadata.Image, r *reports) *FirstCopy {
 	progress, ends := &FirstCopy{SecondsLeft: r.firstCopySeconds}, r.sourceEnds()
-	for t, id := range eachShadow(img) {
-		s, reported := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, reported := r.mirrors[id]
 		if !reported {
 			continue
 		}

@@ -147,7 +147,7 @@ func coversTopic(a metadata.ACL, topic string) bool {
 }
 
 // publishACLs follows a copy of the ACLs, which were requested from the source at readAt.
-func (d *duty) publishACLs(link *metadata.Link, in *inspection, readAt time.Time) {
+func (d *linkCoordinator) publishACLs(link *metadata.Link, in *inspection, readAt time.Time) {
 	if !link.Forward {
 		return
 	}
@@ -194,7 +194,7 @@ func (n *session) fetchComparison(ctx context.Context) error {
 	if link == nil {
 		return nil
 	}
-	response, err := n.ask(ctx, dutyHolder(img), Question{ACLsOfLink: link.ID})
+	response, err := n.ask(ctx, linkCoordinatorID(img), Question{ACLsOfLink: link.ID})
 	c := response.ACLs
 	if err != nil || c == nil {
 		return err

@@ -53,20 +53,20 @@ func (s *Service) SetForwarding(ctx context.Context, name string, r ForwardingRe
 func checkBeforeCutover(l *metadata.Link) error {
 	switch {
 	case l.State == metadata.LinkOwn:
-		return refuse(kerr.PolicyViolation, "The link has cut over, so all topics and groups belong to this cluster.")
+		return reject(kerr.PolicyViolation, "The link has cut over, so all topics and groups belong to this cluster.")
 	case l.Switching():
-		return refuse(kerr.PolicyViolation, "A cutover is in progress. Wait for its end, or cancel it with `gregor follow switch %s --cancel`.", l.Name)
+		return reject(kerr.PolicyViolation, "A cutover is in progress. Wait for its end, or cancel it with `gregor follow switch %s --cancel`.", l.Name)
 	}
 	return nil
 }
 
 func checkRiskNames(forward bool, accepted []string) error {
 	if !forward && len(accepted) > 0 {
-		return refuse(kerr.InvalidRequest, "--accept-risks needs --forward.")
+		return reject(kerr.InvalidRequest, "--accept-risks needs --forward.")
 	}
 	for _, name := range accepted {
 		if !slices.Contains(riskNames, name) {
-			return refuse(kerr.InvalidRequest, "%.64q is not the name of a risk. The names are %s.", name, strings.Join(riskNames, ", "))
+			return reject(kerr.InvalidRequest, "%.64q is not the name of a risk. The names are %s.", name, strings.Join(riskNames, ", "))
 		}
 	}
 	return nil
@@ -78,7 +78,7 @@ func (s *Service) checkVersions(ctx context.Context) error {
 		return nil
 	}
 	if older := s.o.OlderNodes(ctx); len(older) > 0 {
-		return refuse(kerr.PolicyViolation, "Forwarding and moving groups need gregor 0.8.0 or later on all nodes. Upgrade these nodes first: %v", older)
+		return reject(kerr.PolicyViolation, "Forwarding and moving groups need gregor 0.8.0 or later on all nodes. Upgrade these nodes first: %v", older)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (s *Service) checkForwarding(ctx context.Context, link *metadata.Link, from
 		added, kept, _ := aclChanges(img, in.access)
 		acls := compareACLs(img, link, in, slices.Concat(added, kept))
 		if acls == nil {
-			return nil, refuse(kerr.InvalidRequest, "The source's ACLs cannot be read: %v", cmp.Or(in.aclsErr, in.groupSupportErr))
+			return nil, reject(kerr.InvalidRequest, "The source's ACLs cannot be read: %v", cmp.Or(in.aclsErr, in.groupSupportErr))
 		}
 		if acls.NotCopied != "" {
 			risks = append(risks, risk{riskDifferentACLs, acls.NotCopied})
@@ -111,7 +111,7 @@ func (s *Service) checkForwarding(ctx context.Context, link *metadata.Link, from
 		risks = append(risks, risk{riskOldProducerIDs, "Producers that used this cluster before it had a link may have the ids of the source's producers, so restart them first"})
 	}
 	if len(risks) > 0 && !dryRun {
-		return nil, refuse(kerr.PolicyViolation, "--forward is rejected, and nothing was changed. %s", explainRisks(link, risks))
+		return nil, reject(kerr.PolicyViolation, "--forward is rejected, and nothing was changed. %s", explainRisks(link, risks))
 	}
 	if len(risks) > 0 {
 		warnings = append(warnings, "--forward would be rejected. "+explainRisks(link, risks))
@@ -194,10 +194,10 @@ func checkNoApplicationMoved(link *metadata.Link) error {
 	}
 	switch {
 	case len(groups) > 0:
-		return refuse(kerr.PolicyViolation, "Removing the link would delete the offsets of the moved groups %s. "+
+		return reject(kerr.PolicyViolation, "Removing the link would delete the offsets of the moved groups %s. "+
 			"First run `gregor follow move-group %s GROUP --back` for each of them, or add --force.", some(groups), link.Name)
 	case link.Forward:
-		return refuse(kerr.PolicyViolation, "The link forwards writes. Without the link, the moved producers would create topics and write here. "+
+		return reject(kerr.PolicyViolation, "The link forwards writes. Without the link, the moved producers would create topics and write here. "+
 			"Point them to the source and run `gregor follow update %s --forward=false`, or add --force.", link.Name)
 	}
 	return nil

@@ -24,7 +24,7 @@ func (s *Service) awaitReadiness(ctx context.Context, link *metadata.Link, timeo
 		if reason == "" {
 			return nil
 		}
-		if time.Now().After(deadline) || backoff.Sleep(ctx, glanceTime) != nil {
+		if time.Now().After(deadline) || backoff.Sleep(ctx, briefGatherTimeout) != nil {
 			return &SwitchResult{Refusal: reason + " The cutover has not begun, and the link still forwards."}
 		}
 	}
@@ -36,8 +36,8 @@ func notReady(img *metadata.Image, r *reports) string {
 	}
 	var written []string
 	ends := r.sourceEnds()
-	for t, id := range eachShadow(img) {
-		s, reported := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, reported := r.mirrors[id]
 		switch lag := lagOf(s, ends[id]); {
 		case !reported:
 			return fmt.Sprintf("%s-%d has no leader here that responds.", t.Name, id.Partition)

@@ -19,25 +19,25 @@ import (
 const sampleBytes = 256 << 10
 
 // preferLog makes the link follow groups by log if such a link could cut over. Otherwise it warns, or fails if log was demanded.
-func preferLog(ctx context.Context, from *source.Source, view *source.View, link *metadata.Link, survey *Survey) error {
+func preferLog(ctx context.Context, from *source.Source, view *source.View, link *metadata.Link, inspected *Survey) error {
 	demanded := link.Groups == metadata.GroupsByLog
 	switch denied, err := closedCoordinators(ctx, from, view); {
 	case err != nil:
-		return refuse(kerr.InvalidRequest, "The source does not say whether its coordinators' topics may be read: %v", err)
+		return reject(kerr.InvalidRequest, "The source does not say whether its coordinators' topics may be read: %v", err)
 	case len(denied) > 0 && demanded:
-		return refuse(kerr.PolicyViolation, "Following groups by log needs READ on %s.", some(denied))
+		return reject(kerr.PolicyViolation, "Following groups by log needs READ on %s.", some(denied))
 	case len(denied) > 0:
-		survey.Warnings = append(survey.Warnings, fmt.Sprintf("With READ on %s, members and open transactions would continue after the cutover.", some(denied)))
+		inspected.Warnings = append(inspected.Warnings, fmt.Sprintf("With READ on %s, members and open transactions would continue after the cutover.", some(denied)))
 		return nil
 	}
 	const reason = "The source appears to have been cut over with --groups log, so its groups would not be found in a copy of " + metadata.OffsetsTopic + "."
 	switch extra, err := mayHaveTrialPartition(ctx, from, view.Topics[metadata.OffsetsTopic]); {
 	case err != nil:
-		return refuse(kerr.InvalidRequest, "The source's %s cannot be read: %v", metadata.OffsetsTopic, err)
+		return reject(kerr.InvalidRequest, "The source's %s cannot be read: %v", metadata.OffsetsTopic, err)
 	case extra && demanded:
-		return refuse(kerr.PolicyViolation, "%s Use --groups offsets.", reason)
+		return reject(kerr.PolicyViolation, "%s Use --groups offsets.", reason)
 	case extra:
-		survey.Warnings = append(survey.Warnings, reason+" The link uses --groups offsets.")
+		inspected.Warnings = append(inspected.Warnings, reason+" The link uses --groups offsets.")
 	default:
 		link.Groups = metadata.GroupsByLog
 	}
@@ -98,7 +98,7 @@ func groupsIn(batches []byte) (groups []string, err error) {
 		}
 		payload := b.Payload()
 		if b.Codec() != protocol.None {
-			if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxStrayBatch); err != nil {
+			if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxLateBatchBytes); err != nil {
 				return nil, err
 			}
 		}

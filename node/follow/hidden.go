@@ -67,12 +67,12 @@ func probesIn(acls []metadata.ACL, link *metadata.Link, view *source.View) (topi
 }
 
 // findHiddenByOffsets finds hidden topics by the copied offsets, which works also if the link cannot list ACLs.
-func (d *duty) findHiddenByOffsets(ctx context.Context, link *metadata.Link, in *inspection, r *reports) {
+func (d *linkCoordinator) findHiddenByOffsets(ctx context.Context, link *metadata.Link, in *inspection, r *reports) {
 	if errors.Is(in.aclsErr, source.ErrNoAuthorizer) {
 		return
 	}
 	topics := probes{}
-	for _, s := range r.sleepers {
+	for _, s := range r.standbyShards {
 		for _, name := range s.AbsentTopics {
 			if in.view.Topics[name] == nil && d.follows(name) {
 				topics[name] = name

@@ -64,10 +64,10 @@ func lacksRight(err error) bool {
 func (s *Service) inspect(ctx context.Context, link *metadata.Link, from *source.Source, view *source.View) *inspection {
 	follows, _ := link.Matcher() // it was checked before the link was stored
 	in := &inspection{view: view, topics: topicsOf(view, follows)}
-	questions := []func(context.Context, *metadata.Link, *source.Source, *inspection) (Part, error){s.askSettings, s.askGroupSettings, s.askACLs, s.askQuotas, s.askUsers}
-	parts, errs := make([]Part, len(questions)), make([]error, len(questions))
+	queries := []func(context.Context, *metadata.Link, *source.Source, *inspection) (Part, error){s.askSettings, s.askGroupSettings, s.askACLs, s.askQuotas, s.askUsers}
+	parts, errs := make([]Part, len(queries)), make([]error, len(queries))
 	var asking sync.WaitGroup
-	for i, ask := range questions {
+	for i, ask := range queries {
 		asking.Go(func() { parts[i], errs[i] = ask(ctx, link, from, in) })
 	}
 	asking.Wait()
@@ -91,8 +91,8 @@ func groupParts(how metadata.LinkGroups) []Part {
 	return []Part{groups, transactions}
 }
 
-// unanswered is the part of which the source did not tell. A missing right is no failure.
-func unanswered(name, right string, err error) (Part, error) {
+// unavailablePart returns the Part for a query that the source has rejected or failed. A missing permission is no failure.
+func unavailablePart(name, right string, err error) (Part, error) {
 	if lacksRight(err) {
 		return Part{Name: name, Note: "needs " + right}, nil
 	}
@@ -122,7 +122,7 @@ func (s *Service) askSettings(ctx context.Context, _ *metadata.Link, from *sourc
 		return Part{Name: "settings", Followed: len(configs) > 0, Note: "needs DESCRIBE_CONFIGS on " + some(denied) + ", whose records are kept for ever here"}, nil
 	}
 	if err != nil {
-		return unanswered("settings", "DESCRIBE_CONFIGS on the topics", err)
+		return unavailablePart("settings", "DESCRIBE_CONFIGS on the topics", err)
 	}
 	return Part{Name: "settings", Followed: true}, nil
 }
@@ -135,7 +135,7 @@ func (s *Service) askGroupSettings(ctx context.Context, link *metadata.Link, fro
 	}
 	all, err := from.GroupConfigs(ctx)
 	groups, rules := map[string]map[string]string{}, dynamic.Rules(s.o.Config)
-	var refused []string
+	var rejected []string
 	for name, configs := range all {
 		err, groups[name] = cmp.Or(err, configs.Err), map[string]string{}
 		for key, c := range configs.Values {
@@ -144,16 +144,16 @@ func (s *Service) askGroupSettings(ctx context.Context, link *metadata.Link, fro
 			case rules.Validate(r, map[string]string{key: c.Value}, []string{key}) == nil:
 				groups[name][key] = c.Value
 			default:
-				refused = append(refused, key+" of "+name)
+				rejected = append(rejected, key+" of "+name)
 			}
 		}
 	}
 	if err != nil {
-		part, _ = unanswered(part.Name, "DESCRIBE_CONFIGS on groups and on the cluster", err)
+		part, _ = unavailablePart(part.Name, "DESCRIBE_CONFIGS on groups and on the cluster", err)
 		return part, nil // no switch is held up for them
 	}
-	if in.access.Groups = groups; len(refused) > 0 {
-		part.Note = "except those that are not valid here: " + some(refused)
+	if in.access.Groups = groups; len(rejected) > 0 {
+		part.Note = "except those that are not valid here: " + some(rejected)
 	}
 	return part, nil
 }
@@ -164,7 +164,7 @@ func (s *Service) askQuotas(ctx context.Context, link *metadata.Link, from *sour
 	}
 	quotas, err := from.Quotas(ctx)
 	if err != nil {
-		part, _ := unanswered(quotasPart, "DESCRIBE_CONFIGS on the cluster", err)
+		part, _ := unavailablePart(quotasPart, "DESCRIBE_CONFIGS on the cluster", err)
 		return part, nil // no switch is held up for them
 	}
 	in.access.Quotas = append([]metadata.QuotaAlteration{}, quotas...)
@@ -228,7 +228,7 @@ func first(n int, names []string) string {
 }
 
 // syncAccess asks the controller only if something differs.
-func (d *duty) syncAccess(ctx context.Context, link *metadata.Link, in *inspection, f *Findings) {
+func (d *linkCoordinator) syncAccess(ctx context.Context, link *metadata.Link, in *inspection, f *Findings) {
 	outcome, plans := metadata.SyncAccess(d.o.Cluster.Image(), link.ID, in.access)
 	var err error
 	if len(plans) > 0 {

@@ -81,8 +81,8 @@ func migrationOf(img *metadata.Image, r *reports) *Migration {
 			m.MovedGroups = append(m.MovedGroups, g.Name)
 		}
 	}
-	for t, id := range eachShadow(img) {
-		if s, reported := r.shadows[id]; reported && activityOf(s) == activityWritten {
+	for t, id := range eachMirror(img) {
+		if s, reported := r.mirrors[id]; reported && activityOf(s) == activityWritten {
 			m.TopicsWrittenAtSource = append(m.TopicsWrittenAtSource, t.Name)
 		}
 	}
@@ -101,7 +101,7 @@ func (r *forwardingReport) add(other forwardingReport) {
 	r.Busy = r.Busy || other.Busy
 	r.Producers = append(r.Producers, other.Producers...)
 	for _, t := range other.Troubles {
-		if len(r.Troubles) < maxTroubles && !slices.Contains(r.Troubles, t) {
+		if len(r.Troubles) < maxProblems && !slices.Contains(r.Troubles, t) {
 			r.Troubles = append(r.Troubles, t)
 		}
 	}

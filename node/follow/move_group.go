@@ -68,7 +68,7 @@ func (s *Service) MoveGroup(ctx context.Context, name string, r MoveGroupRequest
 	}
 	from, err := s.connect(&access)
 	if err != nil {
-		return nil, refuse(kerr.InvalidRequest, "The source's settings are not usable: %v", err)
+		return nil, reject(kerr.InvalidRequest, "The source's settings are not usable: %v", err)
 	}
 	defer from.Close()
 	m := &groupMove{Service: s, link: link, group: r.Group, source: from}
@@ -96,12 +96,12 @@ func (s *Service) checkMovable(ctx context.Context, link *metadata.Link, r MoveG
 	}
 	switch {
 	case r.Group == "" || len(r.Group) > maxGroupNameBytes:
-		return refuse(kerr.InvalidRequest, "The name of a group has 1 to %d bytes.", maxGroupNameBytes)
+		return reject(kerr.InvalidRequest, "The name of a group has 1 to %d bytes.", maxGroupNameBytes)
 	case link.Groups != metadata.GroupsByOffsets || s.o.LocalGroup == nil:
-		return refuse(kerr.PolicyViolation, "Single groups can move only over a link with --groups offsets, and this link has --groups %s. "+
+		return reject(kerr.PolicyViolation, "Single groups can move only over a link with --groups offsets, and this link has --groups %s. "+
 			"To change that, remove the link and add it again, which copies all records again.", link.Groups)
 	case strings.HasPrefix(r.Group, metadata.TrialPrefix):
-		return refuse(kerr.InvalidRequest, "Groups whose name begins with %q always belong to this cluster.", metadata.TrialPrefix)
+		return reject(kerr.InvalidRequest, "Groups whose name begins with %q always belong to this cluster.", metadata.TrialPrefix)
 	case r.Back:
 		return nil
 	}
@@ -155,7 +155,7 @@ func (m *groupMove) setPlace(ctx context.Context, place metadata.GroupPlace, sum
 	_, err := m.amend(ctx, m.link.ID, nil, func(_ *metadata.Image, l *metadata.Link) error {
 		entry := l.Group(m.group)
 		if entry.Place != expected && entry.Place != place {
-			return refuse(kerr.PolicyViolation, "Another command has moved the group meanwhile. Check `gregor follow status`.")
+			return reject(kerr.PolicyViolation, "Another command has moved the group meanwhile. Check `gregor follow status`.")
 		}
 		if entry.Place = place; sum != nil {
 			entry.SourceOffsetSum = *sum
@@ -170,15 +170,15 @@ func (m *groupMove) groupAtSource(ctx context.Context) (source.GroupOffsets, err
 	there, err := m.source.Group(ctx, m.group)
 	switch {
 	case lacksRight(err):
-		return there, refuse(kerr.PolicyViolation, "The user at the source lacks DESCRIBE on the group %q.", m.group)
+		return there, reject(kerr.PolicyViolation, "The user at the source lacks DESCRIBE on the group %q.", m.group)
 	case err != nil:
-		return there, refuse(kerr.PolicyViolation, "The source does not describe the group %q: %v", m.group, err)
+		return there, reject(kerr.PolicyViolation, "The source does not describe the group %q: %v", m.group, err)
 	}
 	return there, nil
 }
 
 func (m *groupMove) hasMembers(where string) error {
-	return refuse(kerr.PolicyViolation, "The group %q has members %s. Stop its consumers there first. "+
+	return reject(kerr.PolicyViolation, "The group %q has members %s. Stop its consumers there first. "+
 		"A static member, or a consumer that was killed, stays in the group until its session timeout.", m.group, where)
 }
 
@@ -188,7 +188,7 @@ func (m *groupMove) planArrival(ctx context.Context) (*movePlan, error) {
 	case err != nil:
 		return nil, err
 	case there.Share:
-		return nil, refuse(kerr.PolicyViolation, "%q is a share group. Share groups move with the cutover.", m.group)
+		return nil, reject(kerr.PolicyViolation, "%q is a share group. Share groups move with the cutover.", m.group)
 	case there.HasMembers:
 		return nil, m.hasMembers("at the source")
 	}
@@ -196,7 +196,7 @@ func (m *groupMove) planArrival(ctx context.Context) (*movePlan, error) {
 	others := plan.takeMirrored(m.o.Cluster.Image(), offsetsOf(there))
 	follows, _ := m.link.Matcher() // it was checked before the link was stored
 	if i := slices.IndexFunc(others, follows); i >= 0 {
-		return nil, refuse(kerr.PolicyViolation, "The group has offsets in partitions of %s that the link has not mirrored yet. Check `gregor follow status`.", others[i])
+		return nil, reject(kerr.PolicyViolation, "The group has offsets in partitions of %s that the link has not mirrored yet. Check `gregor follow status`.", others[i])
 	}
 	if len(others) > 0 {
 		plan.warn("The link does not copy %s, so the group cannot read these topics here.", some(others))
@@ -216,7 +216,7 @@ func (m *groupMove) planReturn(ctx context.Context) (*movePlan, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the group's coordinator does not respond: %w", err)
 	case here.Share:
-		return nil, refuse(kerr.PolicyViolation, "%q is a share group here, whose state cannot move. Delete the group here first.", m.group)
+		return nil, reject(kerr.PolicyViolation, "%q is a share group here, whose state cannot move. Delete the group here first.", m.group)
 	case here.HasMembers:
 		return nil, m.hasMembers("in this cluster")
 	}
@@ -257,10 +257,10 @@ func (m *groupMove) commitAtSource(ctx context.Context, offsets []Offset) error 
 	}
 	switch err := m.source.Commit(ctx, m.group, commits); {
 	case lacksRight(err):
-		return refuse(kerr.PolicyViolation, "The group stays here, because committing its offsets at the source needs READ on the group and on its topics. "+
+		return reject(kerr.PolicyViolation, "The group stays here, because committing its offsets at the source needs READ on the group and on its topics. "+
 			"Pass the client properties of such a user with --source-config.")
 	case err != nil:
-		return refuse(kerr.PolicyViolation, "The group stays here, because the source has not stored its offsets: %v", err)
+		return reject(kerr.PolicyViolation, "The group stays here, because the source has not stored its offsets: %v", err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // copyOffsets commits here what the source's groups have committed there, and deletes the groups that the source has deleted.
 // synced is the source's metadata to which the mirror topics were last adapted.
-func (d *duty) copyOffsets(ctx context.Context, synced *source.View) error {
+func (d *linkCoordinator) copyOffsets(ctx context.Context, synced *source.View) error {
 	there, unread := d.source.Offsets(ctx)
 	if unread == nil || len(there) > len(d.sourceGroups) {
 		d.sourceGroups = there
@@ -51,7 +51,7 @@ func offsetsOf(g source.GroupOffsets) []Offset {
 
 // checkNoTopicVanished fails if the source may have deleted a topic, and so its offsets, just before it listed the offsets.
 // The mirror topic keeps its offsets only after it is marked as gone.
-func (d *duty) checkNoTopicVanished(ctx context.Context, synced *source.View) error {
+func (d *linkCoordinator) checkNoTopicVanished(ctx context.Context, synced *source.View) error {
 	now, err := d.source.Refresh(ctx)
 	if err != nil {
 		return fmt.Errorf("The source does not respond: %w", err)
@@ -66,7 +66,7 @@ func (d *duty) checkNoTopicVanished(ctx context.Context, synced *source.View) er
 }
 
 // checkReservedNames fails if a group of the source has offsets that cannot be copied because of its name.
-func (d *duty) checkReservedNames(groups []GroupOffsets) error {
+func (d *linkCoordinator) checkReservedNames(groups []GroupOffsets) error {
 	var reserved []string
 	for _, g := range groups {
 		if strings.HasPrefix(g.Group, metadata.TrialPrefix) && slices.ContainsFunc(g.Offsets, func(o Offset) bool { return d.follows(o.Topic) }) {
@@ -82,7 +82,7 @@ func (d *duty) checkReservedNames(groups []GroupOffsets) error {
 
 // deletedGroups looks at the copied groups for which the source lists no offsets. Each is deleted, hidden or unknown.
 // Only deleted groups are returned. The others are an error, because their members would continue from old offsets.
-func (d *duty) deletedGroups(ctx context.Context, listed []GroupOffsets) (deleted []GroupOffsets, _ error) {
+func (d *linkCoordinator) deletedGroups(ctx context.Context, listed []GroupOffsets) (deleted []GroupOffsets, _ error) {
 	here, err := d.o.Coordinators.Own(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("The groups here cannot be listed: %w", err)

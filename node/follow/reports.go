@@ -23,7 +23,7 @@ type Question struct {
 	// Write asks only to append strays.
 	Write *StrayWrite `json:",omitempty"`
 	// Split asks only for the transactions that the cutover has split.
-	Split *splitQuestion `json:",omitempty"`
+	Split *splitRequest `json:",omitempty"`
 	// BatchBefore asks only for the batch before a resumption.
 	BatchBefore *resumption `json:",omitempty"`
 	// Clients only announces the digests of clients that are to be sent back to the source.
@@ -45,10 +45,10 @@ type Answer struct {
 	// Unverified says why the broker holds a cutover up; see resumptions. SlowToVerify says that this has lasted.
 	Unverified   string `json:",omitempty"`
 	SlowToVerify bool   `json:",omitempty"`
-	// Findings come from the broker that has the duty.
+	// Findings come from the link coordinator.
 	Findings   *Findings          `json:",omitempty"`
 	Split      *splitTransactions `json:",omitempty"`
-	Batch      *batchAnswer       `json:",omitempty"`
+	Batch      *batchResponse     `json:",omitempty"`
 	Risks      []risk             `json:"Risks,omitempty"`
 	ACLs       *aclComparison     `json:"ACLs,omitempty"`
 	Forwarding forwardingReport   `json:"Forwarding,omitzero"`
@@ -68,7 +68,7 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		return Answer{}
 	}
 	if q.Write != nil {
-		if err := s.appendStrays(ctx, q.Write); err != nil {
+		if err := s.appendLateWrites(ctx, q.Write); err != nil {
 			return Answer{Err: err.Error()}
 		}
 		return Answer{}
@@ -129,10 +129,10 @@ func (s *Service) ask(ctx context.Context, broker int32, q Question) (a Answer, 
 
 // askSelf gives up when ctx ends, as a call to another broker does, because an answer may wait for a disk.
 func (s *Service) askSelf(ctx context.Context, q Question) (Answer, error) {
-	answered := make(chan Answer, 1)
-	go func() { answered <- s.Answer(ctx, q) }()
+	done := make(chan Answer, 1)
+	go func() { done <- s.Answer(ctx, q) }()
 	select {
-	case a := <-answered:
+	case a := <-done:
 		return a, nil
 	case <-ctx.Done():
 		return Answer{}, ctx.Err()
@@ -141,8 +141,8 @@ func (s *Service) askSelf(ctx context.Context, q Question) (Answer, error) {
 
 // reports are the answers of all brokers. Only the word of a partition's leader in its epoch is among them.
 type reports struct {
-	shadows          map[metadata.PartitionID]replication.Shadow
-	sleepers         map[metadata.PartitionID]Sleeper
+	mirrors          map[metadata.PartitionID]replication.Shadow
+	standbyShards    map[metadata.PartitionID]Sleeper
 	bytesPerSecond   int64
 	findings         Findings
 	silent           []error
@@ -153,8 +153,8 @@ type reports struct {
 }
 
 // gather asks all brokers that are up, once they have applied an image.
-func (s *Service) gather(ctx context.Context, img *metadata.Image, sleepers bool) *reports {
-	r := &reports{shadows: map[metadata.PartitionID]replication.Shadow{}, sleepers: map[metadata.PartitionID]Sleeper{}}
+func (s *Service) gather(ctx context.Context, img *metadata.Image, withStandbyShards bool) *reports {
+	r := &reports{mirrors: map[metadata.PartitionID]replication.Shadow{}, standbyShards: map[metadata.PartitionID]Sleeper{}}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, b := range img.Brokers() {
@@ -162,7 +162,7 @@ func (s *Service) gather(ctx context.Context, img *metadata.Image, sleepers bool
 			continue
 		}
 		asking.Go(func() {
-			a, err := s.ask(ctx, b.ID, Question{Revision: img.ChangedAt(), Sleepers: sleepers})
+			a, err := s.ask(ctx, b.ID, Question{Revision: img.ChangedAt(), Sleepers: withStandbyShards})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -183,18 +183,18 @@ func (r *reports) add(img *metadata.Image, broker int32, a *Answer) {
 	if r.unverified = cmp.Or(r.unverified, a.Unverified); a.SlowToVerify {
 		r.slowToVerify = a.Unverified
 	}
-	if a.Findings != nil && broker == dutyHolder(img) {
+	if a.Findings != nil && broker == linkCoordinatorID(img) {
 		r.findings = *a.Findings
 	}
 	for _, s := range a.Shadows {
 		if leader, epoch := img.TopicByID(s.Topic).LeaderOf(s.Partition); leader == broker && epoch == s.LeaderEpoch {
-			r.shadows[s.PartitionID] = s
+			r.mirrors[s.PartitionID] = s
 		}
 	}
 	for _, s := range a.Sleepers {
 		t := img.Topic(s.Topic)
 		if leader, _ := t.LeaderOf(s.Partition); leader == broker {
-			r.sleepers[metadata.PartitionID{Topic: t.ID, Partition: s.Partition}] = s
+			r.standbyShards[metadata.PartitionID{Topic: t.ID, Partition: s.Partition}] = s
 		}
 	}
 }

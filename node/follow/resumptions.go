@@ -42,12 +42,12 @@ type resumptions struct {
 	open map[resumption]*comparison
 	// diverged is the partition of the first finding.
 	diverged string
-	// news holds a token when there may be work.
-	news chan struct{}
+	// wake holds a token when there may be work.
+	wake chan struct{}
 }
 
 func newResumptions() *resumptions {
-	return &resumptions{open: map[resumption]*comparison{}, news: make(chan struct{}, 1)}
+	return &resumptions{open: map[resumption]*comparison{}, wake: make(chan struct{}, 1)}
 }
 
 var errNotAskedYet = errors.New("its last batch is still to be read in both clusters")
@@ -57,7 +57,7 @@ func (r *resumptions) add(at resumption) {
 	defer r.mu.Unlock()
 	if r.open[at] == nil {
 		r.open[at] = &comparison{resumption: at, since: time.Now(), why: errNotAskedYet}
-		token(r.news)
+		token(r.wake)
 	}
 }
 
@@ -81,7 +81,7 @@ func (r *resumptions) noteDivergence(img *metadata.Image, id metadata.PartitionI
 	defer r.mu.Unlock()
 	if t := img.TopicByID(id.Topic); t != nil && r.diverged == "" {
 		r.diverged = fmt.Sprintf("%s-%d", t.Name, id.Partition)
-		token(r.news)
+		token(r.wake)
 	}
 }
 

@@ -29,7 +29,7 @@ type Cluster interface {
 	// CatchUp waits until Image has all that was decided so far.
 	CatchUp(ctx context.Context) error
 	AddLink(ctx context.Context, l metadata.Link) (metadata.Outcome, error)
-	ChangeLink(ctx context.Context, next metadata.Link, cuts []metadata.Cut) (metadata.Outcome, error)
+	ChangeLink(ctx context.Context, next metadata.Link, cutoverOffsets []metadata.Cut) (metadata.Outcome, error)
 	RemoveLink(ctx context.Context, id string, state metadata.LinkState) (metadata.Outcome, error)
 	SyncShadows(ctx context.Context, link string, topics []metadata.SourceTopic) ([]metadata.TopicResult, error)
 	RaiseEpochs(ctx context.Context, raises []metadata.EpochRaise) error
@@ -76,7 +76,7 @@ type Service struct {
 
 // New returns a service that does nothing before Run.
 func New(o Options) *Service {
-	return &Service{o: o, clients: sourceClients{news: make(chan struct{}, 1)}}
+	return &Service{o: o, clients: sourceClients{wake: make(chan struct{}, 1)}}
 }
 
 // Run follows the cluster's link, whenever it has one, until ctx ends.
@@ -112,7 +112,7 @@ type session struct {
 	// shadow has no leader in what is known of the source.
 	reroute, unknown chan struct{}
 
-	// led is what the copier saw last. findings are nil unless this broker has the duty.
+	// led is what the copier saw last. findings are nil unless this broker is the link coordinator.
 	led      atomic.Pointer[led]
 	findings atomic.Pointer[Findings]
 	resumed  *resumptions
@@ -167,7 +167,7 @@ func (s *Service) follow(ctx context.Context, link *metadata.Link, resumed *resu
 	s.session.Store(n)
 	defer s.session.Store(nil)
 	var running sync.WaitGroup
-	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.compareResumptions, n.awaitDuty, n.announceClients, n.watchACLs, n.closeForwarder} {
+	for _, loop := range []func(context.Context){n.watchImage, n.watchSource, n.copy, n.compareResumptions, n.runLinkCoordinator, n.announceClients, n.watchACLs, n.closeForwarder} {
 		running.Go(func() { loop(ctx) })
 	}
 	running.Wait()
@@ -195,8 +195,8 @@ func (s *Service) ledPartition(id metadata.PartitionID) (*replication.Partition,
 	return p, led, nil
 }
 
-// eachShadow yields the partitions that are copied, with their topics.
-func eachShadow(img *metadata.Image) func(yield func(*metadata.Topic, metadata.PartitionID) bool) {
+// eachMirror yields the partitions that are copied, with their topics.
+func eachMirror(img *metadata.Image) func(yield func(*metadata.Topic, metadata.PartitionID) bool) {
 	return func(yield func(*metadata.Topic, metadata.PartitionID) bool) {
 		for _, t := range img.Topics() {
 			for n := int32(0); img.IsShadow(t) && n < t.Followed(); n++ {
@@ -219,28 +219,28 @@ func partitionIn(view *source.View, id metadata.PartitionID) (source.Partition, 
 	return source.Partition{}, false
 }
 
-// refusal is an error for the asker. Its text is for people, and has no name of a code.
-type refusal struct {
+// rejection is an error for the caller. Its text is meant for people, and does not name an error code.
+type rejection struct {
 	code error
 	text string
 }
 
-func (r *refusal) Error() string { return r.text }
-func (r *refusal) Unwrap() error { return r.code }
+func (r *rejection) Error() string { return r.text }
+func (r *rejection) Unwrap() error { return r.code }
 
-func refuse(code error, format string, args ...any) error {
-	return &refusal{code, fmt.Sprintf(format, args...)}
+func reject(code error, format string, args ...any) error {
+	return &rejection{code, fmt.Sprintf(format, args...)}
 }
 
 // decided makes one error of the controller's answer.
 func decided(o metadata.Outcome, err error) error {
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):
-		return refuse(kerr.PolicyViolation, "The controller is of a version that cannot follow. Upgrade all nodes first.")
+		return reject(kerr.PolicyViolation, "The controller is of a version that cannot follow. Upgrade all nodes first.")
 	case err != nil:
 		return fmt.Errorf("the controller has not responded: %w", err)
 	case o.Err != nil:
-		return &refusal{o.Err, o.Message}
+		return &rejection{o.Err, o.Message}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ const (
 )
 
 // settingsOf returns what is set for a shadow, and the keys of the source's topic that gregor does not take.
-func settingsOf(ours *config.Values, source source.Configs) (settings map[string]string, refused []string) {
+func settingsOf(ours *config.Values, source source.Configs) (settings map[string]string, rejected []string) {
 	settings = map[string]string{}
 	tiered := source.Values[tieredKey].Value == "true"
 	for key, c := range withTimestampKeys(source.Values) {
@@ -38,7 +38,7 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 		case ours.LacksBucketFor(key):
 		case config.ValidationKeyFor(key) != "":
 			if c.Value == "true" { // The user must learn that validation ends with the cutover.
-				refused = append(refused, key+"=true (gregor's setting is "+config.ValidationKeyFor(key)+")")
+				rejected = append(rejected, key+"=true (gregor's setting is "+config.ValidationKeyFor(key)+")")
 			}
 		// A topic that is not tiered needs only the key that lets its shadow stop being tiered too.
 		case isTieredKey(key) && (!ours.AllowsTieredTopics() || !tiered && key != deleteOnDisableKey):
@@ -48,11 +48,11 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 		case config.ValidateTopicConfig(key, c.Value) == nil:
 			settings[key] = c.Value
 		case config.TopicKey(key) != nil && ofTopic(c):
-			refused = append(refused, key+"="+c.Value)
+			rejected = append(rejected, key+"="+c.Value)
 		}
 	}
 	fitLocalRetention(ours, settings)
-	return settings, refused
+	return settings, rejected
 }
 
 func isTieredKey(key string) bool {

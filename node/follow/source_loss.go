@@ -46,13 +46,13 @@ func (n *session) pauseFor(ctx context.Context, loss string) error {
 func (f *Findings) reportLoss(link *metadata.Link) {
 	if link.SourceLoss != "" {
 		f.obstacle("", "%s", link.SourceLoss)
-		f.trouble("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
+		f.addProblem("", "The link has paused itself. To keep this cluster's data, fail over with `gregor follow switch %s --now`. "+
 			"To discard what the source has lost, run `gregor follow resume %[1]s`.", link.Name)
 	}
 }
 
 // expireAcceptance ends metadata.Link.AcceptsLoss after acceptFor. The time is measured here, because the asker's clock may differ.
-func (d *duty) expireAcceptance(ctx context.Context, link *metadata.Link) {
+func (d *linkCoordinator) expireAcceptance(ctx context.Context, link *metadata.Link) {
 	switch {
 	case !link.AcceptsLoss:
 		d.acceptedAt = time.Time{}
@@ -68,11 +68,11 @@ func (d *duty) expireAcceptance(ctx context.Context, link *metadata.Link) {
 }
 
 // checkSource fails if nothing may be copied, because the source was restored, or has come back empty with its old cluster id.
-func (d *duty) checkSource(ctx context.Context, view *source.View) error {
+func (d *linkCoordinator) checkSource(ctx context.Context, view *source.View) error {
 	img := d.o.Cluster.Image()
 	var followed []metadata.ID
 	var restored, someLeft bool
-	for t, id := range eachShadow(img) {
+	for t, id := range eachMirror(img) {
 		restored = restored || wasRestored(img, view, id)
 		if id.Partition == 0 && !t.Gone {
 			followed, someLeft = append(followed, t.ID), someLeft || view.ByID[t.ID] != nil

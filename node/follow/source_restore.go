@@ -28,8 +28,8 @@ func returnedRecords(t *metadata.Topic) string {
 // returnedWarnings names the partitions that a cutover has left without such records.
 func returnedWarnings(img *metadata.Image, r *reports) (warnings []string) {
 	var lacking []Trouble
-	for t, id := range eachShadow(img) {
-		if lacksReturned(t, r.shadows[id]) {
+	for t, id := range eachMirror(img) {
+		if lacksReturned(t, r.mirrors[id]) {
 			lacking = append(lacking, Trouble{Topic: t.Name, Partition: id.Partition, What: "It lacks older records that the source had deleted, and has again."})
 		}
 	}
@@ -45,7 +45,7 @@ func lacksReturned(t *metadata.Topic, s replication.Shadow) bool {
 }
 
 // noteEpochs stores the source's leader epochs. A restore that it finds is one that the operator has accepted.
-func (d *duty) noteEpochs(ctx context.Context, link *metadata.Link, view *source.View, f *Findings) {
+func (d *linkCoordinator) noteEpochs(ctx context.Context, link *metadata.Link, view *source.View, f *Findings) {
 	img := d.o.Cluster.Image()
 	var changed []metadata.SourceTopic
 	for _, t := range img.Topics() {
@@ -79,7 +79,7 @@ func withHistory(t *metadata.Topic, h metadata.SourceHistory) metadata.SourceTop
 }
 
 // verifyRestored clears metadata.SourceHistory.Unverified where nothing is missing. current are the topics that have the source's settings.
-func (d *duty) verifyRestored(ctx context.Context, link *metadata.Link, view *source.View, current map[string]bool, f *Findings) {
+func (d *linkCoordinator) verifyRestored(ctx context.Context, link *metadata.Link, view *source.View, current map[string]bool, f *Findings) {
 	img := d.o.Cluster.Image()
 	due := func(name string) bool {
 		return current[name] && img.IsShadow(img.Topic(name)) && img.Topic(name).Source.Unverified
@@ -93,7 +93,7 @@ func (d *duty) verifyRestored(ctx context.Context, link *metadata.Link, view *so
 	for _, there := range topicsOf(view, due) {
 		t := img.Topic(there.Name)
 		if why := d.whyUnverified(img, t, r, ends); why != "" {
-			f.trouble(t.Name, "%s", why)
+			f.addProblem(t.Name, "%s", why)
 			continue
 		}
 		next := t.Source
@@ -103,11 +103,11 @@ func (d *duty) verifyRestored(ctx context.Context, link *metadata.Link, view *so
 	d.send(ctx, link, verified, f)
 }
 
-func (d *duty) whyUnverified(img *metadata.Image, t *metadata.Topic, r *reports, ends map[metadata.PartitionID]source.End) string {
+func (d *linkCoordinator) whyUnverified(img *metadata.Image, t *metadata.Topic, r *reports, ends map[metadata.PartitionID]source.End) string {
 	compacts := d.o.Config.Topic(t.Configs).Compact
 	for n := range t.Followed() {
 		id := metadata.PartitionID{Topic: t.ID, Partition: n}
-		s, told := r.shadows[id]
+		s, told := r.mirrors[id]
 		start := logStart(img, s)
 		switch there, asked := ends[id]; {
 		case !told || !asked || there.Err != nil:

@@ -16,9 +16,10 @@ import (
 // Compaction removes the evidence: the aborted transactions here, and the transactional flags and markers at the source. Where evidence
 // may be missing, the search reports that the outcome is unknown.
 
-// splitQuestion asks a leader for splitTransactions. SourceEpoch is that of a batch after the cutover. It is below this cluster's own
-// epochs (rule F2), so it ends here at the cutover. The cut does not tell that offset, because it moves as strays are written.
-type splitQuestion struct {
+// splitRequest asks a leader for splitTransactions. SourceEpoch is the leader epoch of a batch after the cutover. It is
+// below this cluster's own epochs (rule F2), so in this cluster it ends at the cutover. The stored cutover offset cannot
+// serve instead, because it advances as late writes are appended.
+type splitRequest struct {
 	metadata.PartitionID
 	SourceEpoch int32 `json:"SourceEpoch"`
 }
@@ -34,7 +35,7 @@ type splitTransactions struct {
 }
 
 // findSplit returns nil if the log no longer tells.
-func (s *Service) findSplit(ctx context.Context, q *splitQuestion) (*splitTransactions, error) {
+func (s *Service) findSplit(ctx context.Context, q *splitRequest) (*splitTransactions, error) {
 	part, led, err := s.ledPartition(q.PartitionID)
 	if err != nil {
 		return nil, err
@@ -92,7 +93,7 @@ func abortedAt(ctx context.Context, part *replication.Partition, led replication
 }
 
 // askSplit returns nil if the leader cannot tell, as in version 0.4. COMPAT(0.4)
-func (s *Service) askSplit(ctx context.Context, q splitQuestion) (*splitTransactions, error) {
+func (s *Service) askSplit(ctx context.Context, q splitRequest) (*splitTransactions, error) {
 	img := s.o.Cluster.Image()
 	t := img.TopicByID(q.Topic)
 	if t == nil || img.Cut(q.PartitionID) == 0 {
@@ -131,7 +132,7 @@ func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) error
 		p.warnOfSplit(b)
 	case len(part.batches) == 0:
 	case !aborted:
-		p.trouble(p.topic, p.id.Partition, "The source has committed a transaction of producer %d that is still open here. "+
+		p.addProblem(p.topic, p.id.Partition, "The source has committed a transaction of producer %d that is still open here. "+
 			"No strays are written from offset %d on. Try again when the transaction has ended.", b.ProducerID(), b.BaseOffset())
 		p.dirty, p.blocked = true, true
 	default:
@@ -142,7 +143,7 @@ func (p *partitionSearch) joinSplit(ctx context.Context, b protocol.Batch) error
 
 func (p *partitionSearch) loadSplit(ctx context.Context, sourceEpoch int32) (err error) {
 	if p.split == nil {
-		p.split, err = p.service.askSplit(ctx, splitQuestion{p.id, sourceEpoch})
+		p.split, err = p.service.askSplit(ctx, splitRequest{p.id, sourceEpoch})
 	}
 	return err
 }
@@ -171,7 +172,7 @@ func (p *partitionSearch) checkGaps(ctx context.Context) error {
 
 func (p *partitionSearch) warnOfCompaction() {
 	if !p.warned {
-		p.trouble(p.topic, p.id.Partition, "Because of compaction, it is unknown whether the source has committed a transaction whose records from before "+
+		p.addProblem(p.topic, p.id.Partition, "Because of compaction, it is unknown whether the source has committed a transaction whose records from before "+
 			"the cutover are aborted here. If its producers use transactions, compare its keys in the two clusters.")
 	}
 	p.dirty, p.warned = true, true
@@ -182,7 +183,7 @@ func (p *partitionSearch) warnOfSplit(b protocol.Batch) {
 		p.warnOfCompaction()
 		return
 	}
-	p.trouble(p.topic, p.id.Partition, "Producer %d has committed a transaction at the source after the cutover. What it wrote before the cutover may be aborted here.", b.ProducerID())
+	p.addProblem(p.topic, p.id.Partition, "Producer %d has committed a transaction at the source after the cutover. What it wrote before the cutover may be aborted here.", b.ProducerID())
 	p.dirty = true
 }
 
@@ -193,7 +194,7 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 		return search{}, false, nil
 	}
 	for at < next.BaseOffset() {
-		got, err := p.from.ReadTiered(ctx, p.id, at, strayReadBytes, false)
+		got, err := p.from.ReadTiered(ctx, p.id, at, lateWriteReadBytes, false)
 		if err != nil {
 			return search{}, false, err
 		}
@@ -203,7 +204,7 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 			case b.BaseOffset() >= next.BaseOffset() || b.ProducerID() != next.ProducerID() || b.Count() == 0:
 			case b.BaseOffset() >= p.split.Cutover || b.IsControl():
 				return search{}, true, nil
-			case part.bytes > maxStrayBatch:
+			case part.bytes > maxLateBatchBytes:
 				return search{}, false, nil
 			default:
 				if copied, err := p.wasCopied(ctx, b); !copied {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxTroubles = 100
+	maxProblems = 100
 
 	notInspectedYet = "The link has not inspected the source yet. Try again in a moment."
 	notSearchedYet  = "The source has not been searched yet."
@@ -84,10 +84,10 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 		}
 		for n := int32(0); img.IsShadow(t) && !t.Gone && n < t.Followed(); n++ {
 			id := metadata.PartitionID{Topic: t.ID, Partition: n}
-			shadow, told := r.shadows[id]
+			mirror, told := r.mirrors[id]
 			if told {
-				topic.add(lagOf(shadow, ends[id]))
-				st.Troubles = append(st.Troubles, troublesOf(t, shadow)...)
+				topic.add(lagOf(mirror, ends[id]))
+				st.Troubles = append(st.Troubles, problemsOf(t, mirror)...)
 			} else if t.Partitions[n].Leader == metadata.NoLeader {
 				st.Troubles = append(st.Troubles, Trouble{Topic: t.Name, Partition: n, What: "It has no leader here. " + howToElect})
 			} else {
@@ -99,14 +99,14 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	}
 	slices.SortStableFunc(st.Troubles, func(a, b Trouble) int { return strings.Compare(a.Topic, b.Topic) })
 	st.Troubles = folded(st.Troubles)
-	st.Troubles = append([]Trouble{}, st.Troubles[:min(len(st.Troubles), maxTroubles)]...)
+	st.Troubles = append([]Trouble{}, st.Troubles[:min(len(st.Troubles), maxProblems)]...)
 	return st
 }
 
 // folded names the first of the partitions that have one trouble, and counts the others.
-func folded(troubles []Trouble) (few []Trouble) {
+func folded(problems []Trouble) (few []Trouble) {
 	count := map[string]int{}
-	for _, t := range troubles {
+	for _, t := range problems {
 		if t.Partition >= 0 {
 			count[t.What]++
 		}
@@ -122,7 +122,7 @@ func folded(troubles []Trouble) (few []Trouble) {
 	return few
 }
 
-// sourceEnds is where the source's logs ended when the broker with the duty asked last.
+// sourceEnds is where the source's logs ended when the link coordinator asked last.
 func (r *reports) sourceEnds() map[metadata.PartitionID]int64 {
 	ends := make(map[metadata.PartitionID]int64, len(r.findings.Ends))
 	for _, e := range r.findings.Ends {
@@ -147,9 +147,9 @@ func lagOf(s replication.Shadow, sourceEnd int64) Lag {
 	return lag
 }
 
-func troublesOf(t *metadata.Topic, s replication.Shadow) (troubles []Trouble) {
+func problemsOf(t *metadata.Topic, s replication.Shadow) (problems []Trouble) {
 	add := func(format string, args ...any) {
-		troubles = append(troubles, Trouble{Topic: t.Name, Partition: s.Partition, What: fmt.Sprintf(format, args...)})
+		problems = append(problems, Trouble{Topic: t.Name, Partition: s.Partition, What: fmt.Sprintf(format, args...)})
 	}
 	if s.Trouble != "" {
 		add("It is not copied: %s", s.Trouble)
@@ -167,7 +167,7 @@ func troublesOf(t *metadata.Topic, s replication.Shadow) (troubles []Trouble) {
 	if s.Missed > 0 {
 		add("The source deleted %d records before they were copied. %s", s.Missed, howToClear)
 	}
-	return troubles
+	return problems
 }
 
 // Figures returns this broker's share of the link as it was within the last second.
@@ -178,11 +178,11 @@ func (s *Service) Figures() (f Figures) {
 		return f
 	}
 	img := s.o.Cluster.Image()
-	for _, shadow := range n.led.Load().shadows {
-		if t := img.TopicByID(shadow.Topic); img.IsShadow(t) && !t.Gone {
-			f.add(lagOf(shadow, replication.Unknown))
+	for _, mirror := range n.led.Load().mirrors {
+		if t := img.TopicByID(mirror.Topic); img.IsShadow(t) && !t.Gone {
+			f.add(lagOf(mirror, replication.Unknown))
 			f.Partitions++
-			f.Troubles += len(troublesOf(t, shadow))
+			f.Troubles += len(problemsOf(t, mirror))
 		}
 	}
 	if link := img.Link(); link.Forwards() {

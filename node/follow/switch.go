@@ -36,14 +36,14 @@ const (
 type errStop struct{ error }
 
 // switchOver takes the link on by at least one step, or lets a moment pass.
-func (d *duty) switchOver(ctx context.Context, link *metadata.Link) {
+func (d *linkCoordinator) switchOver(ctx context.Context, link *metadata.Link) {
 	if link.Switch.AskedMs != d.askedMs {
-		d.askedMs, d.patience = link.Switch.AskedMs, time.Now().Add(time.Duration(link.Switch.PatienceMs)*time.Millisecond)
+		d.askedMs, d.cutoverDeadline = link.Switch.AskedMs, time.Now().Add(time.Duration(link.Switch.PatienceMs)*time.Millisecond)
 		d.found.Awaited = ""
 	}
 	var err error
 	if link.State == metadata.LinkSettling {
-		err = d.settle(ctx, link)
+		err = d.finishCutover(ctx, link)
 	} else {
 		// A switch that was cancelled or replaced must stop waiting at once.
 		same, cancel := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool {
@@ -60,9 +60,9 @@ func (d *duty) switchOver(ctx context.Context, link *metadata.Link) {
 
 // tryInTime makes one attempt. If that fails for good, everything becomes as before.
 // same ends when the link no longer shows this switch.
-func (d *duty) tryInTime(ctx, same context.Context, link *metadata.Link) error {
+func (d *linkCoordinator) tryInTime(ctx, same context.Context, link *metadata.Link) error {
 	defer d.source.ReuseConnections()()
-	inTime, cancel := context.WithDeadline(same, d.patience)
+	inTime, cancel := context.WithDeadline(same, d.cutoverDeadline)
 	defer cancel()
 	err := inTime.Err()
 	if err == nil {
@@ -93,21 +93,21 @@ func (d *duty) tryInTime(ctx, same context.Context, link *metadata.Link) error {
 }
 
 // await publishes what the switch waits for.
-func (d *duty) await(what error) {
+func (d *linkCoordinator) await(what error) {
 	f := d.found
 	f.Awaited = what.Error()
 	d.publish(f)
 }
 
 // step moves the link to a state, and returns the image that shows it.
-func (d *duty) step(ctx context.Context, link metadata.Link, to metadata.LinkState, cuts []metadata.Cut) (*metadata.Image, error) {
+func (d *linkCoordinator) step(ctx context.Context, link metadata.Link, to metadata.LinkState, cutoverOffsets []metadata.Cut) (*metadata.Image, error) {
 	switch link.State = to; to {
 	case metadata.LinkFrozen:
 		link.Switch.FrozenMs = d.o.Now().UnixMilli()
 	case metadata.LinkOwn:
 		link.Switch.OwnMs, link.Paused, link.SourceLoss = d.o.Now().UnixMilli(), false, "" // so that strays are watched for
 	}
-	if err := decided(d.o.Cluster.ChangeLink(ctx, link, cuts)); err != nil {
+	if err := decided(d.o.Cluster.ChangeLink(ctx, link, cutoverOffsets)); err != nil {
 		return nil, err
 	}
 	img, now := d.link()
@@ -122,7 +122,7 @@ func (d *duty) step(ctx context.Context, link metadata.Link, to metadata.LinkSta
 
 // attempt goes from closing to own, or to settling. A link that it finds frozen copies again first.
 // ctx ends with the patience, and overtime does not.
-func (d *duty) attempt(ctx, overtime context.Context, link *metadata.Link) error {
+func (d *linkCoordinator) attempt(ctx, overtime context.Context, link *metadata.Link) error {
 	var quiet standstill
 	var err error
 	switch {
@@ -150,9 +150,9 @@ func (d *duty) attempt(ctx, overtime context.Context, link *metadata.Link) error
 		}
 	}
 	if link = img.Link(); link.Switch.Now {
-		return d.cutWhereItIs(ctx, img)
+		return d.cutOverAsIs(ctx, img)
 	}
-	return d.cutExactly(ctx, img, quiet)
+	return d.cutOverExactly(ctx, img, quiet)
 }
 
 // standstill is where the source's logs have stopped, and whether transactions that are open there are aborted.
@@ -162,7 +162,7 @@ type standstill struct {
 }
 
 // awaitQuiet returns the source's ends once they have stood still for quietFor, and the shadows have reached them.
-func (d *duty) awaitQuiet(ctx context.Context, link *metadata.Link) (standstill, error) {
+func (d *linkCoordinator) awaitQuiet(ctx context.Context, link *metadata.Link) (standstill, error) {
 	var last map[metadata.PartitionID]int64
 	var since time.Time
 	looked := false
@@ -204,7 +204,7 @@ func (d *duty) awaitQuiet(ctx context.Context, link *metadata.Link) (standstill,
 		r := d.gather(ctx, img, true)
 		err = matches(img, view, ends, r, false)
 		// The next round may come too late if it is slower than this one.
-		if errors.Is(err, errOpenTransaction) && time.Until(d.patience) <= lastMoments+2*time.Since(began) {
+		if errors.Is(err, errOpenTransaction) && time.Until(d.cutoverDeadline) <= lastMoments+2*time.Since(began) {
 			return standstill{ends, true}, nil
 		} else if err == nil {
 			return standstill{ends, false}, nil
@@ -226,7 +226,7 @@ func ended(ctx context.Context) bool {
 }
 
 // sourceEnds asks where all of the source's logs end.
-func (d *duty) sourceEnds(ctx context.Context) (*source.View, map[metadata.PartitionID]int64, error) {
+func (d *linkCoordinator) sourceEnds(ctx context.Context) (*source.View, map[metadata.PartitionID]int64, error) {
 	view, err := d.source.Refresh(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("The source does not respond: %w", err)
@@ -234,8 +234,8 @@ func (d *duty) sourceEnds(ctx context.Context) (*source.View, map[metadata.Parti
 	ids := partitionsOf(view, d.follows)
 	told, ends := d.source.WrittenEnds(ctx, ids), make(map[metadata.PartitionID]int64, len(ids))
 	for _, id := range ids {
-		end, answered := told[id]
-		if !answered || end.Err != nil {
+		end, responded := told[id]
+		if !responded || end.Err != nil {
 			if t := d.o.Cluster.Image().TopicByID(id.Topic); t != nil && t.Source.LostPartitions {
 				return nil, nil, fmt.Errorf("%s: %s", t.Name, lostPartitions)
 			}
@@ -274,8 +274,8 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 	}
 	waitsForTransactions := img.Link().Groups != metadata.GroupsByLog && !aborts
 	var open error
-	for t, id := range eachShadow(img) {
-		s, told := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, told := r.mirrors[id]
 		there, _ := partitionIn(view, id)
 		end, known := ends[id]
 		var err error
@@ -287,10 +287,10 @@ func matches(img *metadata.Image, view *source.View, ends map[metadata.Partition
 			err = errLooks
 		case s.End != end:
 			err = fmt.Errorf("it ends at %d here and at %d at the source. %s", s.End, end, s.Trouble)
-		case r.sleepers[id].Loss != "":
-			err = errors.New(r.sleepers[id].Loss)
+		case r.standbyShards[id].Loss != "":
+			err = errors.New(r.standbyShards[id].Loss)
 		case t.Internal:
-			if err = replayed(r.sleepers[id], end); err == nil && hasMisplaced(t, r.sleepers[id]) {
+			if err = replayed(r.standbyShards[id], end); err == nil && hasMisplaced(t, r.standbyShards[id]) {
 				err = errLooks
 			}
 		case s.Stable < end && waitsForTransactions && open == nil:
@@ -337,8 +337,8 @@ func hasMisplaced(t *metadata.Topic, s Sleeper) bool {
 	return t.Unsigned && s.NotUnsigned != "" || !t.Unsigned && s.NotAsKafka != ""
 }
 
-// cutExactly ends the switch if the frozen shadows are all that the source has.
-func (d *duty) cutExactly(ctx context.Context, img *metadata.Image, quiet standstill) error {
+// cutOverExactly completes the cutover if the frozen mirror partitions have all records of the source.
+func (d *linkCoordinator) cutOverExactly(ctx context.Context, img *metadata.Image, quiet standstill) error {
 	link := img.Link()
 	r := d.gather(ctx, img, true)
 	if link.Groups == metadata.GroupsByOffsets {
@@ -356,25 +356,25 @@ func (d *duty) cutExactly(ctx context.Context, img *metadata.Image, quiet stands
 	if err := matches(img, view, ends, r, quiet.aborts); err != nil {
 		return err
 	}
-	cuts, stranded := cutsOf(img, r)
+	cutoverOffsets, stranded := cutoverOffsetsOf(img, r)
 	next := metadata.LinkOwn
 	if stranded {
 		next = metadata.LinkSettling
 	}
-	_, err = d.step(ctx, *link, next, cuts)
+	_, err = d.step(ctx, *link, next, cutoverOffsets)
 	return err
 }
 
-// cutWhereItIs takes the frozen shadows as they are.
-func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
+// cutOverAsIs completes the cutover with the records that the frozen mirror partitions have.
+func (d *linkCoordinator) cutOverAsIs(ctx context.Context, img *metadata.Image) error {
 	r := d.gather(ctx, img, true)
 	var found Findings
 	unsigned, losses := hashRules(img, r, &found)
 	if len(found.Obstacles) > 0 {
 		return errStop{errors.New(found.Obstacles[0].String())}
 	}
-	for t, id := range eachShadow(img) {
-		s, told := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, told := r.mirrors[id]
 		var err error
 		switch {
 		case !told || !s.Replicated:
@@ -382,7 +382,7 @@ func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 		case t.Internal && unsigned[t.Name] != t.Unsigned:
 			return d.learnHashRule(ctx, img.Link(), t)
 		case t.Internal:
-			err = replayed(r.sleepers[id], s.End)
+			err = replayed(r.standbyShards[id], s.End)
 		}
 		if err != nil {
 			return fmt.Errorf("%s-%d: %w", t.Name, id.Partition, err)
@@ -394,14 +394,14 @@ func (d *duty) cutWhereItIs(ctx context.Context, img *metadata.Image) error {
 	for _, loss := range losses {
 		d.log.Warn().Stringer("what", loss).Msg("the cutover leaves state of the source's coordinators behind")
 	}
-	cuts, _ := cutsOf(img, r)
-	_, err := d.step(ctx, *img.Link(), metadata.LinkSettling, cuts)
+	cutoverOffsets, _ := cutoverOffsetsOf(img, r)
+	_, err := d.step(ctx, *img.Link(), metadata.LinkSettling, cutoverOffsets)
 	return err
 }
 
 // checkOwnOffsets says why settling could not write the offsets of groups, whose partitions need not be mirrors.
 // It is asked beforehand, because settling cannot be cancelled.
-func (d *duty) checkOwnOffsets(img *metadata.Image) error {
+func (d *linkCoordinator) checkOwnOffsets(img *metadata.Image) error {
 	for _, name := range []string{metadata.OffsetsTopic, metadata.ShareStateTopic} {
 		t := img.Topic(name)
 		if t == nil || !img.Link().HoldsGroups() {
@@ -418,7 +418,7 @@ func (d *duty) checkOwnOffsets(img *metadata.Image) error {
 }
 
 // learnHashRule gives a coordinator's topic the other rule, where the source died before that was done.
-func (d *duty) learnHashRule(ctx context.Context, link *metadata.Link, t *metadata.Topic) error {
+func (d *linkCoordinator) learnHashRule(ctx context.Context, link *metadata.Link, t *metadata.Topic) error {
 	if _, err := d.step(ctx, *link, metadata.LinkClosing, nil); err != nil {
 		return err
 	}
@@ -429,25 +429,26 @@ func (d *duty) learnHashRule(ctx context.Context, link *metadata.Link, t *metada
 	return nil
 }
 
-// cutsOf returns where the shadows end, and whether one has an open transaction that no coordinator will end.
-// The source's coordinators have written no markers to a topic since it is gone.
-func cutsOf(img *metadata.Image, r *reports) (cuts []metadata.Cut, stranded bool) {
-	cuts = []metadata.Cut{}
-	for t, id := range eachShadow(img) {
-		s := r.shadows[id]
-		cuts = append(cuts, metadata.Cut{PartitionID: id, Offset: s.End, EpochsBelow: s.EpochsBelow})
+// cutoverOffsetsOf returns where the mirror partitions end, and whether one of them has an open transaction that no
+// coordinator will end. The source's coordinators write no markers to a topic after its deletion.
+func cutoverOffsetsOf(img *metadata.Image, r *reports) (cutoverOffsets []metadata.Cut, stranded bool) {
+	cutoverOffsets = []metadata.Cut{}
+	for t, id := range eachMirror(img) {
+		s := r.mirrors[id]
+		cutoverOffsets = append(cutoverOffsets, metadata.Cut{PartitionID: id, Offset: s.End, EpochsBelow: s.EpochsBelow})
 		stranded = stranded || s.Stable < s.End && (t.Gone || img.Link().Groups != metadata.GroupsByLog)
 	}
-	return cuts, stranded
+	return cutoverOffsets, stranded
 }
 
-// settle ends what cannot go on, and lets the clients in. It has no patience: there is no way back.
-func (d *duty) settle(ctx context.Context, link *metadata.Link) error {
+// finishCutover ends the transactions that cannot continue, and admits the clients. It has no timeout, because the cutover
+// can no longer be undone.
+func (d *linkCoordinator) finishCutover(ctx context.Context, link *metadata.Link) error {
 	img := d.o.Cluster.Image()
 	var ends []metadata.Cut
 	r := d.gather(ctx, img, false)
-	for t, id := range eachShadow(img) {
-		s, told := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, told := r.mirrors[id]
 		if !told {
 			return fmt.Errorf("Transactions and offsets are not settled yet: %s-%d has no leader here that responds", t.Name, id.Partition)
 		}

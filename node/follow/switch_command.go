@@ -18,22 +18,22 @@ const (
 	lately = time.Minute
 	// mostLag is how far behind a link may be when a switch begins without SwitchRequest.Wait.
 	mostLag = 5 * time.Second
-	// The patience has to cover quietFor.
-	leastPatience = 2 * time.Second
-	mostPatience  = time.Hour
-	glanceTime    = 200 * time.Millisecond
-	maxWriters    = 100
+	// The timeout of a cutover has to cover quietFor.
+	minCutoverTimeout  = 2 * time.Second
+	maxCutoverTimeout  = time.Hour
+	briefGatherTimeout = 200 * time.Millisecond
+	maxWriters         = 100
 )
 
 // Switch requests the cutover, and returns when the link has switched (metadata.LinkOwn) or is back in its previous
 // state. If ctx ends first, the cutover continues.
 func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*SwitchResult, error) {
 	if r.Cancel && (r.Wait || r.Now) {
-		return nil, refuse(kerr.InvalidRequest, "--cancel cannot be combined with --wait or --now.")
+		return nil, reject(kerr.InvalidRequest, "--cancel cannot be combined with --wait or --now.")
 	}
 	r.PatienceMs = cmp.Or(r.PatienceMs, DefaultPatience.Milliseconds())
-	if r.PatienceMs < leastPatience.Milliseconds() || r.PatienceMs > mostPatience.Milliseconds() {
-		return nil, refuse(kerr.InvalidRequest, "--patience must be between %v and %v.", leastPatience, mostPatience)
+	if r.PatienceMs < minCutoverTimeout.Milliseconds() || r.PatienceMs > maxCutoverTimeout.Milliseconds() {
+		return nil, reject(kerr.InvalidRequest, "--patience must be between %v and %v.", minCutoverTimeout, maxCutoverTimeout)
 	}
 	img, link, err := s.named(ctx, name)
 	if err != nil {
@@ -45,20 +45,20 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 	var before *reports
 	asked := link.Switch.AskedMs
 	if begins(link, r) {
-		before = s.glance(ctx, img, r)
+		before = s.gatherBeforeCutover(ctx, img, r)
 		if !r.Wait && !r.Now {
 			// The reports may come from a look at the source that has created shadows meanwhile. These need the checks too.
 			if img, _, err = s.named(ctx, name); err != nil {
 				return nil, err
 			}
 		}
-		refused := reasonAgainst(img, before, r)
-		if refused == nil && link.Forwards() && r.Wait && !r.Now {
-			refused = s.awaitReadiness(ctx, link, time.Duration(r.PatienceMs)*time.Millisecond)
+		rejectedResult := reasonAgainst(img, before, r)
+		if rejectedResult == nil && link.Forwards() && r.Wait && !r.Now {
+			rejectedResult = s.awaitReadiness(ctx, link, time.Duration(r.PatienceMs)*time.Millisecond)
 		}
-		if refused != nil {
-			refused.GaveUp, refused.StillForwards = link.GaveUp(), link.Forwards() && !link.Paused
-			return refused, nil
+		if rejectedResult != nil {
+			rejectedResult.GaveUp, rejectedResult.StillForwards = link.GaveUp(), link.Forwards() && !link.Paused
+			return rejectedResult, nil
 		}
 		asked = max(s.o.Now().UnixMilli(), asked+1)
 		if err := s.beginSwitch(ctx, link, r, asked); err != nil {
@@ -74,7 +74,7 @@ func (s *Service) Switch(ctx context.Context, name string, r SwitchRequest) (*Sw
 	}
 	now := end.Link()
 	if now == nil || now.ID != link.ID {
-		return nil, refuse(kerr.ResourceNotFound, "The link was removed meanwhile.")
+		return nil, reject(kerr.ResourceNotFound, "The link was removed meanwhile.")
 	}
 	result := &SwitchResult{Switched: now.State == metadata.LinkOwn, Refusal: now.Switch.Failure, GaveUp: now.GaveUp(), Switch: now.Switch}
 	if result.Switched {
@@ -125,7 +125,7 @@ func (s *Service) beginSwitch(ctx context.Context, link *metadata.Link, r Switch
 func (s *Service) cancelSwitch(ctx context.Context, link string) (*SwitchResult, error) {
 	img, err := s.amend(ctx, link, nil, func(_ *metadata.Image, l *metadata.Link) error {
 		if l.State != metadata.LinkShadow && !reversible(l) {
-			return refuse(kerr.PolicyViolation, "It is too late to cancel: the link is in the state %s, and the topics belong to this cluster.", l.State)
+			return reject(kerr.PolicyViolation, "It is too late to cancel: the link is in the state %s, and the topics belong to this cluster.", l.State)
 		}
 		if !l.GaveUp() {
 			l.State, l.Switch.Failure, l.Switch.FrozenMs = metadata.LinkShadow, "The cutover was cancelled.", 0
@@ -141,12 +141,12 @@ func (s *Service) cancelSwitch(ctx context.Context, link string) (*SwitchResult,
 	return &SwitchResult{Refusal: l.Switch.Failure, GaveUp: l.GaveUp(), Switch: l.Switch}, nil
 }
 
-// glance gathers the reports before a switch. With Wait it is brief: the clients wait already, and the
-// switch itself looks at everything.
-func (s *Service) glance(ctx context.Context, img *metadata.Image, r SwitchRequest) *reports {
+// gatherBeforeCutover gathers the brokers' reports before a cutover. With Wait it has a short timeout, because the clients
+// are already waiting, and the cutover itself checks everything.
+func (s *Service) gatherBeforeCutover(ctx context.Context, img *metadata.Image, r SwitchRequest) *reports {
 	if r.Wait && !r.Now {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, glanceTime)
+		ctx, cancel = context.WithTimeout(ctx, briefGatherTimeout)
 		defer cancel()
 	}
 	return s.gather(ctx, img, r.Now)
@@ -157,8 +157,8 @@ func addLosses(img *metadata.Image, r *reports) {
 	_, losses := hashRules(img, r, &Findings{})
 	var pruned []Trouble
 	var gone []string
-	for t, id := range eachShadow(img) {
-		if s := r.shadows[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
+	for t, id := range eachMirror(img) {
+		if s := r.mirrors[id]; t.Name == metadata.ShareStateTopic && s.Start > 0 && s.NeverCaughtUp {
 			pruned = append(pruned, Trouble{Topic: t.Name, Partition: id.Partition, What: "Its copy is not known to be complete, so share groups may have lost " +
 				"their start offsets. Check these with `gregor kafka-share-groups --describe` before the consumers start."})
 		}
@@ -203,7 +203,7 @@ func leftBehind(f *Findings, ignoredObstacles bool) (warnings []string) {
 		if f.UnmirroredTopics != "" {
 			warnings = append(warnings, "These topics have records at the source in partitions that were never copied: "+f.UnmirroredTopics+".")
 		}
-		for _, t := range f.Obstacles[:min(len(f.Obstacles), maxTroubles)] {
+		for _, t := range f.Obstacles[:min(len(f.Obstacles), maxProblems)] {
 			warnings = append(warnings, t.String())
 		}
 	}
@@ -233,14 +233,14 @@ func reasonAgainst(img *metadata.Image, r *reports, request SwitchRequest) *Swit
 	var writers []Writer
 	var unwatched *SwitchResult
 	ends := r.sourceEnds()
-	for t, id := range eachShadow(img) {
-		s, told := r.shadows[id]
+	for t, id := range eachMirror(img) {
+		s, told := r.mirrors[id]
 		switch lag := lagOf(s, ends[id]); {
 		case !told:
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d has no leader here that responds.", t.Name, id.Partition)}
 		case t.Gone:
 		case s.Trouble != "":
-			return &SwitchResult{Refusal: troublesOf(t, s)[0].String()}
+			return &SwitchResult{Refusal: problemsOf(t, s)[0].String()}
 		case lag.SecondsBehind > mostLag.Seconds():
 			return &SwitchResult{Refusal: fmt.Sprintf("%s-%d is %.0f s behind. Let the link catch up.", t.Name, id.Partition, lag.SecondsBehind)}
 		case activityOf(s) == activityUnknown:
@@ -281,13 +281,13 @@ func activityOf(s replication.Shadow) activity {
 // missing lists the partitions that were not known to be whole when a switch with Now was asked for.
 func missing(before, after *metadata.Image, r *reports, askedMs int64) (all []Missing) {
 	ends := r.sourceEnds()
-	for t, id := range eachShadow(before) {
+	for t, id := range eachMirror(before) {
 		if t.Internal {
 			continue // what groups and transactions lack is told as aborted and lowered
 		}
-		s, cut := r.shadows[id], after.Cut(id)
-		m := Missing{Topic: t.Name, Partition: id.Partition, From: cut, Records: max(0, max(ends[id], s.SourceEnd)-cut), SinceMs: askedMs - s.SinceCaughtUp.Milliseconds()}
-		if _, told := r.shadows[id]; !told || s.NeverCaughtUp {
+		s, cutoverOffset := r.mirrors[id], after.Cut(id)
+		m := Missing{Topic: t.Name, Partition: id.Partition, From: cutoverOffset, Records: max(0, max(ends[id], s.SourceEnd)-cutoverOffset), SinceMs: askedMs - s.SinceCaughtUp.Milliseconds()}
+		if _, told := r.mirrors[id]; !told || s.NeverCaughtUp {
 			m.SinceMs = 0
 		}
 		if !t.Gone && (m.Records > 0 || s.Trouble != "" || s.SinceCaughtUp >= idleLag || len(r.findings.Obstacles) > 0 || activityOf(s) != activityIdle) {

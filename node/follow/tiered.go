@@ -32,12 +32,12 @@ func fitLocalRetention(ours *config.Values, settings map[string]string) {
 
 // endTiering returns the settings of a tiered mirror topic whose source is no longer tiered. Switching tiering off deletes the records that
 // are only in the bucket. So local retention stops first, and the topic stays tiered until the source has deleted these records too.
-func (d *duty) endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[string]string, r *reports, f *Findings) map[string]string {
+func (d *linkCoordinator) endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[string]string, r *reports, f *Findings) map[string]string {
 	stays := t.Configs[localMsKey] != sameAsTotal || t.Configs[localBytesKey] != sameAsTotal
 	for n := range t.Followed() {
-		s, told := r.shadows[metadata.PartitionID{Topic: t.ID, Partition: n}]
+		s, told := r.mirrors[metadata.PartitionID{Topic: t.ID, Partition: n}]
 		if key := img.Tier(t.ID, n); key.IsTiered() && (!told || s.Start > key.Start) {
-			f.trouble(t.Name, "The source has switched tiered storage off. The topic stays tiered here while the source has records that are only in "+
+			f.addProblem(t.Name, "The source has switched tiered storage off. The topic stays tiered here while the source has records that are only in "+
 				"this cluster's bucket. To copy them to the disks, as compaction requires, remove the link and add it again.")
 			stays = true
 			break
@@ -58,8 +58,8 @@ func (d *duty) endTiering(img *metadata.Image, t *metadata.Topic, ofSource map[s
 
 // findLostObjects keeps a cutover from giving up the source while it may have the only copy of some records.
 func findLostObjects(img *metadata.Image, f *Findings) {
-	for t, id := range eachShadow(img) {
-		if key := img.Tier(id.Topic, id.Partition); key.IsTiered() && key.HasLoss() && !t.Gone && len(f.Obstacles) < maxTroubles {
+	for t, id := range eachMirror(img) {
+		if key := img.Tier(id.Topic, id.Partition); key.IsTiered() && key.HasLoss() && !t.Gone && len(f.Obstacles) < maxProblems {
 			f.Obstacles = append(f.Obstacles, Trouble{Topic: t.Name, Partition: id.Partition, What: "This cluster's bucket may have lost some of its records. " +
 				"If `gregor tier check` confirms that, put the objects back, or remove the link and add it again."})
 		}

@@ -18,12 +18,12 @@ const partitionsAtOnce = 2000
 var coordinatorTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, metadata.ShareStateTopic}
 
 // syncTopics makes the shadows what the source's topics are.
-func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspection, f *Findings) {
+func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, in *inspection, f *Findings) {
 	for _, err := range in.failed {
 		f.obstacle("", "%v", err)
 	}
 	for _, warning := range d.validationWithoutSchemas(in) {
-		f.trouble("", "%s", warning)
+		f.addProblem("", "%s", warning)
 	}
 	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
 	d.noteEpochs(ctx, link, in.view, f)
@@ -33,7 +33,7 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 	var unsigned map[string]bool
 	if link.Groups == metadata.GroupsByLog {
 		if hidden, err := d.source.Hidden(ctx, coordinatorTopics); err != nil || len(hidden) > 0 {
-			f.obstacle("", "The link cannot see the coordinators' topics: %v", cmp.Or(err, refuse(nil, "it needs READ on %s", some(hidden))))
+			f.obstacle("", "The link cannot see the coordinators' topics: %v", cmp.Or(err, reject(nil, "it needs READ on %s", some(hidden))))
 		}
 		r := gathered()
 		var losses []Trouble
@@ -64,16 +64,16 @@ func (d *duty) syncTopics(ctx context.Context, link *metadata.Link, in *inspecti
 }
 
 // wanted is a topic of the source as its shadow is to be. here may be nil.
-func (d *duty) wanted(t *source.Topic, here *metadata.Topic, in *inspection, f *Findings) metadata.SourceTopic {
+func (d *linkCoordinator) wanted(t *source.Topic, here *metadata.Topic, in *inspection, f *Findings) metadata.SourceTopic {
 	want := metadata.SourceTopic{Name: t.Name, ID: t.ID, Replicas: t.Partitions[0].Replicas}
 	for _, p := range t.Partitions { // one that is being reassigned lists its old replicas and its new ones
 		want.Epochs, want.Replicas = append(want.Epochs, p.LeaderEpoch), min(want.Replicas, p.Replicas)
 	}
 	switch configs, told := in.configs[t.Name]; {
 	case told:
-		var refused []string
-		if want.Configs, refused = settingsOf(d.o.Config, configs); len(refused) > 0 {
-			f.trouble(t.Name, "Not valid here, and left out: %s", some(refused))
+		var rejected []string
+		if want.Configs, rejected = settingsOf(d.o.Config, configs); len(rejected) > 0 {
+			f.addProblem(t.Name, "Not valid here, and left out: %s", some(rejected))
 		}
 	case here != nil:
 		want.Configs = here.Configs
@@ -92,7 +92,7 @@ func differs(here *metadata.Topic, want metadata.SourceTopic) bool {
 }
 
 // endedTopics finds the shadows that the source has deleted. One that it only does not show is an obstacle.
-func (d *duty) endedTopics(ctx context.Context, view *source.View, f *Findings) (ended []metadata.SourceTopic) {
+func (d *linkCoordinator) endedTopics(ctx context.Context, view *source.View, f *Findings) (ended []metadata.SourceTopic) {
 	img, link := d.link()
 	var unseen []metadata.ID
 	for _, t := range img.Topics() {
@@ -115,7 +115,7 @@ func (d *duty) endedTopics(ctx context.Context, view *source.View, f *Findings) 
 }
 
 // send has the controller carry out changes, some at a time.
-func (d *duty) send(ctx context.Context, link *metadata.Link, topics []metadata.SourceTopic, f *Findings) {
+func (d *linkCoordinator) send(ctx context.Context, link *metadata.Link, topics []metadata.SourceTopic, f *Findings) {
 	for len(topics) > 0 {
 		n, partitions := 0, 0
 		for ; n < len(topics) && partitions < partitionsAtOnce; n++ {
@@ -137,7 +137,7 @@ func (d *duty) send(ctx context.Context, link *metadata.Link, topics []metadata.
 
 // closeEpochs finds the shadows whose leader epoch the source's has come close to (rule F2).
 func closeEpochs(img *metadata.Image, link *metadata.Link, view *source.View) (raises []metadata.EpochRaise) {
-	for t, id := range eachShadow(img) {
+	for t, id := range eachMirror(img) {
 		if there, known := partitionIn(view, id); known && metadata.EpochIsClose(t.Partitions[id.Partition].LeaderEpoch, there.LeaderEpoch) {
 			raises = append(raises, metadata.EpochRaise{PartitionID: id, Epoch: link.EpochAbove(there.LeaderEpoch)})
 		}
@@ -163,7 +163,7 @@ func hashRules(img *metadata.Image, r *reports, f *Findings) (unsigned map[strin
 		}
 		var notAsKafka, notUnsigned string
 		for n := range t.Followed() {
-			s := r.sleepers[metadata.PartitionID{Topic: t.ID, Partition: n}]
+			s := r.standbyShards[metadata.PartitionID{Topic: t.ID, Partition: n}]
 			notAsKafka, notUnsigned = cmp.Or(notAsKafka, s.NotAsKafka), cmp.Or(notUnsigned, s.NotUnsigned)
 			if s.Trouble != "" {
 				f.Obstacles = append(f.Obstacles, Trouble{Topic: name, Partition: n, What: s.Trouble})

@@ -15,7 +15,7 @@ func (s *Service) beginWriting(ctx context.Context, link string) (*metadata.Imag
 		for _, b := range img.Brokers() {
 			switch writer := (metadata.StrayWriter{Broker: b.ID, Epoch: b.Epoch}); {
 			case b.ID != s.o.NodeID && !b.Fenced && writer == img.Link().StrayWriter:
-				return refuse(kerr.PolicyViolation, "Broker %d is writing strays. Try again later, or at that broker.", b.ID)
+				return reject(kerr.PolicyViolation, "Broker %d is writing strays. Try again later, or at that broker.", b.ID)
 			case b.ID == s.o.NodeID:
 				l.StrayWriter = writer
 			}
@@ -39,7 +39,7 @@ func (s *Service) endWriting(ctx context.Context, link string) {
 
 // amend changes the newest link, and returns an image that shows it. It goes on if the asker has gone: what
 // was written has to be noted.
-func (s *Service) amend(ctx context.Context, link string, cuts []metadata.Cut, change func(*metadata.Image, *metadata.Link) error) (*metadata.Image, error) {
+func (s *Service) amend(ctx context.Context, link string, cutoverOffsets []metadata.Cut, change func(*metadata.Image, *metadata.Link) error) (*metadata.Image, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*askTimeout)
 	defer cancel()
 	for done := false; ; {
@@ -49,7 +49,7 @@ func (s *Service) amend(ctx context.Context, link string, cuts []metadata.Cut, c
 		img := s.o.Cluster.Image()
 		switch l := img.Link(); {
 		case l == nil || l.ID != link:
-			return nil, refuse(kerr.ResourceNotFound, "The link was removed meanwhile.")
+			return nil, reject(kerr.ResourceNotFound, "The link was removed meanwhile.")
 		case done:
 			return img, nil
 		}
@@ -57,7 +57,7 @@ func (s *Service) amend(ctx context.Context, link string, cuts []metadata.Cut, c
 		if err := change(img, &next); err != nil {
 			return nil, err
 		}
-		err := decided(s.o.Cluster.ChangeLink(ctx, next, cuts))
+		err := decided(s.o.Cluster.ChangeLink(ctx, next, cutoverOffsets))
 		if done = err == nil; !done && !errors.Is(err, kerr.InvalidUpdateVersion) {
 			return nil, err
 		}

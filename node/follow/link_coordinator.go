@@ -16,7 +16,7 @@ import (
 // lookEvery is how often the source's topics, settings, ACLs and offsets are copied.
 const lookEvery = 5 * time.Second
 
-// Findings is what the broker with the duty knows beyond the shadows.
+// Findings is what the link coordinator knows in addition to the state of the mirror partitions.
 type Findings struct {
 	// Looked is false until it has asked the source once.
 	Looked bool
@@ -45,24 +45,25 @@ func (f *Findings) obstacle(topic string, format string, args ...any) {
 	f.Obstacles = append(f.Obstacles, Trouble{Topic: topic, Partition: -1, What: fmt.Sprintf(format, args...)})
 }
 
-func (f *Findings) trouble(topic string, format string, args ...any) {
+func (f *Findings) addProblem(topic string, format string, args ...any) {
 	f.Troubles = append(f.Troubles, Trouble{Topic: topic, Partition: -1, What: fmt.Sprintf(format, args...)})
 }
 
-// dutyHolder is the link coordinator, or -1 if no broker is active.
-func dutyHolder(img *metadata.Image) int32 { return service.Choose(img, service.Any) }
+// linkCoordinatorID returns the broker that is the link coordinator, or -1 if no broker is active.
+func linkCoordinatorID(img *metadata.Image) int32 { return service.Choose(img, service.Any) }
 
-// duty is the state of the goroutine that has the duty.
-type duty struct {
+// linkCoordinator is the state of the goroutine that does the work for the whole link, on one broker at a time.
+type linkCoordinator struct {
 	*session
 	// found is what it has published last.
 	found Findings
-	// patience ends the switch that was asked for at askedMs. It is measured here, because the asker's clock may differ.
-	askedMs  int64
-	patience time.Time
-	// aborted and lowered count what all attempts to settle have done.
+	// cutoverDeadline ends the cutover that was requested at askedMs. It is measured here, because the clock of the
+	// requesting broker may differ.
+	askedMs         int64
+	cutoverDeadline time.Time
+	// aborted and lowered count the transactions and the offsets that all attempts of finishCutover have changed.
 	aborted, lowered int
-	// clean is up to where the source's partitions are known to have no strays.
+	// clean has the offsets up to which the source's partitions are known to have no late writes.
 	clean map[metadata.PartitionID]metadata.Cut
 	// compared is as in search.
 	compared map[metadata.PartitionID]resumption
@@ -70,7 +71,7 @@ type duty struct {
 	sourceTopics map[metadata.ID]*source.Topic
 	// sourceGroups are the groups that the source showed last.
 	sourceGroups []source.GroupOffsets
-	// acceptedAt is when the duty first saw metadata.Link.AcceptsLoss.
+	// acceptedAt is when the link coordinator first saw metadata.Link.AcceptsLoss.
 	acceptedAt time.Time
 	// mirroredAt is when every record of the source last had a shadow to be copied to.
 	mirroredAt time.Time
@@ -78,10 +79,10 @@ type duty struct {
 	ofLastSync []Trouble
 }
 
-func (n *session) awaitDuty(ctx context.Context) {
-	mine := func(img *metadata.Image) bool { return dutyHolder(img) == n.o.NodeID }
+func (n *session) runLinkCoordinator(ctx context.Context) {
+	mine := func(img *metadata.Image) bool { return linkCoordinatorID(img) == n.o.NodeID }
 	service.RunWhile(ctx, n.o.Cluster, mine, func(held context.Context) {
-		d := &duty{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]resumption{}}
+		d := &linkCoordinator{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]resumption{}}
 		d.publish(Findings{})
 		for held.Err() == nil {
 			d.turn(held)
@@ -91,7 +92,7 @@ func (n *session) awaitDuty(ctx context.Context) {
 }
 
 // turn does what the link's state asks for. It returns when there may be more to do.
-func (d *duty) turn(ctx context.Context) {
+func (d *linkCoordinator) turn(ctx context.Context) {
 	_, link := d.link()
 	if link == nil {
 		<-ctx.Done()
@@ -104,7 +105,7 @@ func (d *duty) turn(ctx context.Context) {
 	unchanged, cancel := service.While(ctx, d.o.Cluster, func(img *metadata.Image) bool { return img.Link() != nil && img.Link().Revision == link.Revision })
 	defer cancel()
 	if link.State == metadata.LinkOwn {
-		d.watchStrays(unchanged, link)
+		d.watchLateWrites(unchanged, link)
 		return
 	}
 	d.expireAcceptance(ctx, link)
@@ -121,7 +122,7 @@ func (d *duty) turn(ctx context.Context) {
 }
 
 // publish replaces the findings, and logs the troubles that are new.
-func (d *duty) publish(f Findings) {
+func (d *linkCoordinator) publish(f Findings) {
 	known := map[Trouble]bool{}
 	for _, t := range slices.Concat(d.found.Obstacles, d.found.Troubles) {
 		known[t] = true
@@ -135,7 +136,7 @@ func (d *duty) publish(f Findings) {
 }
 
 // look makes this cluster what the source is, but for the records. A paused link only looks.
-func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
+func (d *linkCoordinator) look(ctx context.Context, link *metadata.Link) Findings {
 	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
 	f.IgnoredDenials = d.found.IgnoredDenials
 	f.reportLoss(link)
@@ -149,7 +150,7 @@ func (d *duty) look(ctx context.Context, link *metadata.Link) Findings {
 	return f
 }
 
-func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Findings) error {
+func (d *linkCoordinator) lookAtSource(ctx context.Context, link *metadata.Link, f *Findings) error {
 	view, err := d.source.Refresh(ctx)
 	if err != nil {
 		return fmt.Errorf("The source does not respond: %w", err)
@@ -172,7 +173,7 @@ func (d *duty) lookAtSource(ctx context.Context, link *metadata.Link, f *Finding
 }
 
 // sync copies the source's ACLs, topics, settings and offsets.
-func (d *duty) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
+func (d *linkCoordinator) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
 	began := time.Now()
 	in := d.inspect(ctx, link, d.source, view)
 	f.Parts, f.IgnoredDenials = in.parts, d.ignoredDenials(in)
@@ -190,7 +191,7 @@ func (d *duty) sync(ctx context.Context, link *metadata.Link, view *source.View)
 }
 
 // measureLag finds what the shadows cannot tell themselves.
-func (d *duty) measureLag(ctx context.Context, view *source.View, f *Findings) {
+func (d *linkCoordinator) measureLag(ctx context.Context, view *source.View, f *Findings) {
 	f.Ends, f.Unmirrored = nil, Lag{}
 	img, unmirrored := d.o.Cluster.Image(), map[string]bool{}
 	for id, end := range d.source.Ends(ctx, partitionsOf(view, d.follows)) {
@@ -203,7 +204,7 @@ func (d *duty) measureLag(ctx context.Context, view *source.View, f *Findings) {
 			unmirrored[view.ByID[id.Topic].Name] = true
 		}
 	}
-	f.UnmirroredTopics = first(maxTroubles, slices.Collect(maps.Keys(unmirrored)))
+	f.UnmirroredTopics = first(maxProblems, slices.Collect(maps.Keys(unmirrored)))
 	if f.Unmirrored.RecordsBehind == 0 {
 		d.mirroredAt = time.Now()
 	} else {

@@ -18,34 +18,35 @@ import (
 )
 
 const (
-	// The source is watched for strays every straysEvery, for straysFor after the switch.
-	straysEvery = 10 * time.Second
-	straysFor   = 24 * time.Hour
-	// maxStrays and maxStrayBytes end a search, after the batch that reaches them.
-	maxStrays     = 1000
-	maxStrayBytes = 8 << 20
-	// strayReadBytes is what one read asks for, maxStrayBatch what a batch may take uncompressed.
-	strayReadBytes = 1 << 20
-	maxStrayBatch  = 64 << 20
+	// The source is checked for late writes every lateWritesEvery, for lateWritesFor after the cutover.
+	lateWritesEvery = 10 * time.Second
+	lateWritesFor   = 24 * time.Hour
+	// maxLateWrites and maxLateWriteBytes end a search, after the batch that reaches them.
+	maxLateWrites     = 1000
+	maxLateWriteBytes = 8 << 20
+	// lateWriteReadBytes is the size of one read. maxLateBatchBytes limits the uncompressed size of a batch.
+	lateWriteReadBytes = 1 << 20
+	maxLateBatchBytes  = 64 << 20
 )
 
-// strayBatch is committed records that the source got after the cut.
-type strayBatch struct {
+// lateBatch has committed records that the source got after the cutover offset.
+type lateBatch struct {
 	topic string
 	id    metadata.PartitionID
-	// next is the cut after it, and after the markers that follow it.
+	// next is the cutover offset after this batch, and after the markers that follow it.
 	next    metadata.Cut
 	params  protocol.BatchParams
 	records []protocol.Record
-	// blocked says that records of an undecided transaction precede it. It is not written, because the cut would pass them.
+	// blocked says that records of an undecided transaction precede it. It is not written, because the cutover offset would
+	// pass them.
 	blocked bool
 }
 
 // search is one look for strays.
 type search struct {
-	batches        []strayBatch
+	batches        []lateBatch
 	records, bytes int
-	troubles       []Trouble
+	problems       []Trouble
 	// clean is up to where partitions have no strays. The search begins there, and moves it on.
 	clean map[metadata.PartitionID]metadata.Cut
 	// compared is where each partition was compared with the source since the source last failed to respond. The search adds to it.
@@ -55,11 +56,11 @@ type search struct {
 	service *Service
 }
 
-func (s *search) full() bool { return s.records >= maxStrays || s.bytes >= maxStrayBytes }
+func (s *search) full() bool { return s.records >= maxLateWrites || s.bytes >= maxLateWriteBytes }
 
-func (s *search) trouble(topic string, partition int32, format string, args ...any) {
-	if len(s.troubles) < maxTroubles {
-		s.troubles = append(s.troubles, Trouble{Topic: topic, Partition: partition, What: fmt.Sprintf(format, args...)})
+func (s *search) addProblem(topic string, partition int32, format string, args ...any) {
+	if len(s.problems) < maxProblems {
+		s.problems = append(s.problems, Trouble{Topic: topic, Partition: partition, What: fmt.Sprintf(format, args...)})
 	}
 }
 
@@ -80,27 +81,27 @@ func (s *search) run(ctx context.Context, from *source.Source, img *metadata.Ima
 	for _, id := range ids {
 		name, end, at := view.ByID[id.Topic].Name, ends[id], starts[id].Offset
 		if err = cmp.Or(end.Err, written[id].Err, starts[id].err); err == nil && end.Start > at {
-			s.trouble(name, id.Partition, "The source has deleted its offsets %d to %d, which came after the cutover.", at, end.Start-1)
+			s.addProblem(name, id.Partition, "The source has deleted its offsets %d to %d, which came after the cutover.", at, end.Start-1)
 			at = end.Start
 		}
 		if uncommitted := written[id].End - max(at, end.End); err == nil && uncommitted > 0 {
-			s.trouble(name, id.Partition, "The source has %d records that cannot be read yet. Try again when enough of its replicas are in sync.", uncommitted)
+			s.addProblem(name, id.Partition, "The source has %d records that cannot be read yet. Try again when enough of its replicas are in sync.", uncommitted)
 		}
 		if err == nil && starts[id].mayBeLate {
-			s.trouble(name, id.Partition, "Its leader epoch at the source has gone back, and it is unknown where the two logs begin to differ. "+
+			s.addProblem(name, id.Partition, "Its leader epoch at the source has gone back, and it is unknown where the two logs begin to differ. "+
 				"The search may miss records, so keep the source.")
 		}
 		if err == nil && at < end.End {
 			err = s.read(ctx, from, name, id, at, end)
 		}
 		if err != nil {
-			s.trouble(name, id.Partition, "It cannot be searched for strays: %v", err)
+			s.addProblem(name, id.Partition, "It cannot be searched for strays: %v", err)
 		}
 	}
 	return ctx.Err()
 }
 
-func cutAfter(id metadata.PartitionID, b protocol.Batch) metadata.Cut {
+func cutoverOffsetAfter(id metadata.PartitionID, b protocol.Batch) metadata.Cut {
 	return metadata.Cut{PartitionID: id, Offset: b.LastOffset() + 1, EpochsBelow: b.LeaderEpoch() + 1}
 }
 
@@ -117,10 +118,10 @@ func (s *search) noteHidden(ctx context.Context, from *source.Source, img *metad
 	}
 	hidden, err := from.Hidden(ctx, unseen)
 	if err != nil {
-		s.trouble("", -1, "The source does not say which topics it hides: %v", err)
+		s.addProblem("", -1, "The source does not say which topics it hides: %v", err)
 	}
 	for _, name := range hidden {
-		s.trouble(name, -1, "It cannot be searched for strays: the link's user has lost READ on it.")
+		s.addProblem(name, -1, "It cannot be searched for strays: the link's user has lost READ on it.")
 	}
 }
 
@@ -153,7 +154,7 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 	p := partitionSearch{search: s, topic: topic, id: id, earlier: len(s.batches), from: from, sourceStart: there.Start, met: map[int64]bool{}}
 	p.compacted, p.epochEnds = s.service.isCompacted(id.Topic), map[int32]replication.EpochEnd{}
 	for stable := true; at < there.End && !s.full(); {
-		got, err := from.ReadTiered(ctx, id, at, strayReadBytes, stable)
+		got, err := from.ReadTiered(ctx, id, at, lateWriteReadBytes, stable)
 		if err != nil {
 			return err
 		}
@@ -195,7 +196,7 @@ func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, 
 	case b.Count() == 0 || b.IsControl():
 	case b.IsTransactional() && !stable:
 		if !p.blocked {
-			p.trouble(p.topic, p.id.Partition, "A transaction is open at the source, so it is unknown whether the transactional records from offset %d on are strays. "+
+			p.addProblem(p.topic, p.id.Partition, "A transaction is open at the source, so it is unknown whether the transactional records from offset %d on are strays. "+
 				"No strays are written from that offset on. Try again when the transaction has ended.", b.BaseOffset())
 		}
 		p.dirty, p.blocked = true, true
@@ -205,7 +206,7 @@ func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, 
 		}
 		p.dirty, p.batches[len(p.batches)-1].blocked = true, p.blocked
 	}
-	if next := cutAfter(p.id, b); !p.dirty {
+	if next := cutoverOffsetAfter(p.id, b); !p.dirty {
 		p.clean[p.id] = next
 	} else if !p.blocked && len(p.batches) > p.earlier {
 		p.batches[len(p.batches)-1].next = next
@@ -219,11 +220,11 @@ func (s *search) take(topic string, id metadata.PartitionID, b protocol.Batch) (
 		return fmt.Errorf("the batch at offset %d is corrupt", b.BaseOffset())
 	}
 	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxStrayBatch); err != nil {
+		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxLateBatchBytes); err != nil {
 			return err
 		}
 	}
-	batch := strayBatch{topic: topic, id: id, next: cutAfter(id, b), params: protocol.BatchParams{BaseOffset: b.BaseOffset(), BaseTimestamp: b.BaseTimestamp(), Codec: b.Codec()}}
+	batch := lateBatch{topic: topic, id: id, next: cutoverOffsetAfter(id, b), params: protocol.BatchParams{BaseOffset: b.BaseOffset(), BaseTimestamp: b.BaseTimestamp(), Codec: b.Codec()}}
 	r := protocol.NewRecordReader(payload, b.Count())
 	for record, ok := r.Next(); ok; record, ok = r.Next() {
 		if b.LogAppendTime() {
@@ -267,15 +268,15 @@ func isAbort(b protocol.Batch) bool {
 	return err == nil && kind == protocol.ControlAbort
 }
 
-// watchStrays counts the strays once, and waits until that is due again. A source that does not answer is
-// no trouble: it may have been switched off, as it will be one day. The count is then marked as unknown.
-func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
+// watchLateWrites counts the late writes once, and waits until the next count is due. A source that does not respond is no
+// error, because every source is shut down one day. The count is then marked as unknown.
+func (d *linkCoordinator) watchLateWrites(ctx context.Context, link *metadata.Link) {
 	f := d.found
 	if len(f.Parts) > 0 || !f.Looked { // what was found before the switch is over
 		f = Findings{Looked: true, StraysUnknown: notSearchedYet}
 		d.publish(f)
 	}
-	if link.Paused || d.o.Now().Sub(time.UnixMilli(link.Switch.OwnMs)) > straysFor {
+	if link.Paused || d.o.Now().Sub(time.UnixMilli(link.Switch.OwnMs)) > lateWritesFor {
 		f.StraysUnknown = fmt.Sprintf("The source is not watched while the link is paused, or later than a day after the cutover. Run `gregor follow strays %s`.", link.Name)
 		d.publish(f)
 		clear(d.compared)
@@ -289,12 +290,12 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 	case err != nil:
 		f.StraysUnknown = err.Error()
 	default:
-		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: s.troubles}); s.records > 0 {
-			f.trouble("", "The source has got records after the cutover. See `gregor follow strays %s`.", link.Name)
+		if f = (Findings{Looked: true, Strays: s.records, MoreStrays: s.full(), Troubles: s.problems}); s.records > 0 {
+			f.addProblem("", "The source has got records after the cutover. See `gregor follow strays %s`.", link.Name)
 		}
 	}
 	d.publish(f)
-	_ = backoff.Sleep(ctx, straysEvery)
+	_ = backoff.Sleep(ctx, lateWritesEvery)
 }
 
 // Strays shows the records that the source got after the switch, or writes them here. If that is
@@ -302,7 +303,7 @@ func (d *duty) watchStrays(ctx context.Context, link *metadata.Link) {
 func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*Strays, error) {
 	asked, err := metadata.WholeNames(cmp.Or(r.Topics, ".*"))
 	if err != nil {
-		return nil, refuse(kerr.InvalidRequest, "--topics is not a valid regular expression: %v", err)
+		return nil, reject(kerr.InvalidRequest, "--topics is not a valid regular expression: %v", err)
 	}
 	if r.Write {
 		s.writing.Lock()
@@ -313,7 +314,7 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 		return nil, err
 	}
 	if link.State != metadata.LinkOwn {
-		return nil, refuse(kerr.PolicyViolation, "There are no strays before the cutover.")
+		return nil, reject(kerr.PolicyViolation, "There are no strays before the cutover.")
 	}
 	if r.Write {
 		defer s.endWriting(ctx, link.ID) // also if the outcome of the beginning is not known
@@ -327,9 +328,9 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 	}
 	defer from.Close()
 	follows, _ := link.Matcher() // it was checked before the link was stored
-	refused, forbidden, blocked := map[string]bool{}, map[string]bool{}, map[metadata.PartitionID]bool{}
+	rejected, forbidden, blocked := map[string]bool{}, map[string]bool{}, map[metadata.PartitionID]bool{}
 	chosen := func(topic string) bool {
-		if !follows(topic) || !asked.MatchString(topic) || refused[topic] {
+		if !follows(topic) || !asked.MatchString(topic) || rejected[topic] {
 			return false
 		}
 		if r.Allowed != nil && !r.Allowed(topic) {
@@ -344,9 +345,9 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 			return nil, err
 		}
 		out.show(found)
-		s.protectState(ctx, img, r, found, out, refused)
+		s.protectState(ctx, img, r, found, out, rejected)
 		if r.Write {
-			if img, err = s.writeStrays(ctx, img, found, out, refused); err != nil {
+			if img, err = s.writeLateWrites(ctx, img, found, out, rejected); err != nil {
 				return nil, err
 			}
 		}
@@ -362,17 +363,17 @@ func (s *Service) Strays(ctx context.Context, name string, r StraysRequest) (*St
 // protectState refuses the topics in which a late record replaces a newer value. The schema registry's topic is
 // never written, because a stray can give a schema id a new meaning. A compacted topic is written if the request names it.
 // So is a topic that has another id here and may have the same records, because no cut says which those are.
-func (s *Service) protectState(ctx context.Context, img *metadata.Image, r StraysRequest, found *search, out *Strays, refused map[string]bool) {
+func (s *Service) protectState(ctx context.Context, img *metadata.Image, r StraysRequest, found *search, out *Strays, rejected map[string]bool) {
 	seen := map[metadata.PartitionID]bool{}
 	for _, b := range found.batches {
-		if seen[b.id] || refused[b.topic] {
+		if seen[b.id] || rejected[b.topic] {
 			continue
 		}
 		seen[b.id] = true
 		var why string
 		switch t := img.Topic(b.topic); {
 		case b.topic == s.o.SchemasTopic:
-			why, refused[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Import these schemas with their ids: see docs/follow.md.", true
+			why, rejected[b.topic] = "Its strays are never written, because they could give a schema id another meaning. Import these schemas with their ids: see docs/follow.md.", true
 		case t != nil && t.Link != "" && t.ID != b.id.Topic:
 			why = "It was undeleted or created again at the source, so all of its records count as strays, including any that this cluster has."
 		case img.HasPartition(b.topic, b.id.Partition) && t.ID != b.id.Topic && img.Cut(b.id) == 0 && !s.isUnwritten(ctx, img, t, b.id.Partition):
@@ -382,10 +383,10 @@ func (s *Service) protectState(ctx context.Context, img *metadata.Image, r Stray
 		default:
 			continue
 		}
-		if r.Topics == "" && !refused[b.topic] {
-			why, refused[b.topic] = why+" Its strays are written only if --topics names it.", true
+		if r.Topics == "" && !rejected[b.topic] {
+			why, rejected[b.topic] = why+" Its strays are written only if --topics names it.", true
 		}
-		if t := (Trouble{Topic: b.topic, Partition: -1, What: why}); r.Write && refused[b.topic] {
+		if t := (Trouble{Topic: b.topic, Partition: -1, What: why}); r.Write && rejected[b.topic] {
 			out.Troubles = append(out.Troubles, t)
 		} else if !slices.Contains(out.Warnings, t.String()) {
 			out.Warnings = append(out.Warnings, t.String())
@@ -396,14 +397,14 @@ func (s *Service) protectState(ctx context.Context, img *metadata.Image, r Stray
 // isUnwritten says whether a partition is known never to have had a record: its current leader epoch then ends at offset 0.
 func (s *Service) isUnwritten(ctx context.Context, img *metadata.Image, t *metadata.Topic, partition int32) bool {
 	leader, epoch := t.LeaderOf(partition)
-	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), Split: &splitQuestion{metadata.PartitionID{Topic: t.ID, Partition: partition}, epoch}})
+	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), Split: &splitRequest{metadata.PartitionID{Topic: t.ID, Partition: partition}, epoch}})
 	return err == nil && a.Split != nil && a.Split.Cutover == 0
 }
 
 // show adds the troubles of a search, and its records if it was the first.
 func (out *Strays) show(found *search) {
-	for _, t := range found.troubles {
-		if len(out.Troubles) < maxTroubles && !slices.Contains(out.Troubles, t) {
+	for _, t := range found.problems {
+		if len(out.Troubles) < maxProblems && !slices.Contains(out.Troubles, t) {
 			out.Troubles = append(out.Troubles, t)
 		}
 	}
@@ -412,7 +413,7 @@ func (out *Strays) show(found *search) {
 	}
 	out.More = found.full()
 	for _, b := range found.batches {
-		for _, r := range b.records[:min(len(b.records), maxStrays-len(out.Records))] {
+		for _, r := range b.records[:min(len(b.records), maxLateWrites-len(out.Records))] {
 			out.Records = append(out.Records, Stray{
 				Topic: b.topic, Partition: b.id.Partition, Offset: b.params.BaseOffset + int64(r.OffsetDelta),
 				TimestampMs: b.params.BaseTimestamp + r.TimestampDelta, Key: r.Key, Value: r.Value,
@@ -428,31 +429,31 @@ type StrayWrite struct {
 	Batch     []byte
 }
 
-// writeStrays appends what a search found, and moves the cuts behind it. A topic that refuses is noted, and
-// gets nothing more. It returns the image that has the new cuts.
-func (s *Service) writeStrays(ctx context.Context, img *metadata.Image, found *search, out *Strays, refused map[string]bool) (*metadata.Image, error) {
-	cuts := img.Cuts()
+// writeLateWrites appends the batches that a search has found, and moves the cutover offsets past them. A topic that rejects
+// a batch is noted, and gets no further batches. It returns the image that has the new cutover offsets.
+func (s *Service) writeLateWrites(ctx context.Context, img *metadata.Image, found *search, out *Strays, rejected map[string]bool) (*metadata.Image, error) {
+	cutoverOffsets := img.Cuts()
 	for _, b := range found.batches {
 		if b.blocked {
 			found.skipped[b.id] = true
 		}
-		if refused[b.topic] || b.blocked {
+		if rejected[b.topic] || b.blocked {
 			continue
 		}
 		if ctx.Err() != nil {
 			break
 		}
 		// A batch is not given up on its way, because the cut would stay before records that are written.
-		if err := s.sendStrays(context.WithoutCancel(ctx), img, b); err != nil {
-			refused[b.topic] = true
+		if err := s.sendLateWrites(context.WithoutCancel(ctx), img, b); err != nil {
+			rejected[b.topic] = true
 			out.Troubles = append(out.Troubles, Trouble{Topic: b.topic, Partition: b.id.Partition, What: "Its strays are not written: " + err.Error()})
 			continue
 		}
-		cuts, out.Written = append(cuts, b.next), out.Written+len(b.records)
+		cutoverOffsets, out.Written = append(cutoverOffsets, b.next), out.Written+len(b.records)
 	}
-	now, err := s.amend(ctx, img.Link().ID, cuts, func(_ *metadata.Image, l *metadata.Link) error {
+	now, err := s.amend(ctx, img.Link().ID, cutoverOffsets, func(_ *metadata.Image, l *metadata.Link) error {
 		if l.StrayWriter != img.Link().StrayWriter {
-			return refuse(kerr.PolicyViolation, "Another broker has taken over.")
+			return reject(kerr.PolicyViolation, "Another broker has taken over.")
 		}
 		return nil
 	})
@@ -462,12 +463,13 @@ func (s *Service) writeStrays(ctx context.Context, img *metadata.Image, found *s
 	return now, ctx.Err()
 }
 
-// sendStrays writes records anew, without their producer: that may have gone on here with the same sequence numbers.
-func (s *Service) sendStrays(ctx context.Context, img *metadata.Image, b strayBatch) error {
+// sendLateWrites writes the records as a new batch without a producer id, because their producer may have continued here
+// with the same sequence numbers.
+func (s *Service) sendLateWrites(ctx context.Context, img *metadata.Image, b lateBatch) error {
 	leader, _ := img.Topic(b.topic).LeaderOf(b.id.Partition)
 	switch {
 	case !img.HasPartition(b.topic, b.id.Partition):
-		return refuse(nil, "make that partition here first")
+		return reject(nil, "make that partition here first")
 	case leader == metadata.NoLeader:
 		return kerr.LeaderNotAvailable
 	}
@@ -480,7 +482,7 @@ func (s *Service) sendStrays(ctx context.Context, img *metadata.Image, b strayBa
 	return err
 }
 
-func (s *Service) appendStrays(ctx context.Context, w *StrayWrite) error {
+func (s *Service) appendLateWrites(ctx context.Context, w *StrayWrite) error {
 	const acksAll, newestProduce = -1, 13
 	p, err := s.o.Partitions.Partition(w.Topic, w.Partition)
 	if err != nil {

@@ -19,27 +19,28 @@ import (
 // searchStart is the offset at which the search of a partition begins, with the source's leader epoch before that offset.
 type searchStart struct {
 	resumption
-	// cut is the partition's cut. It moves behind the strays that are written.
-	cut resumption
-	// mayBeLate says that the source's leader epoch is below the cut's, and that this log does not tell where their common records end.
+	// cutoverOffset is the partition's cutover offset. It moves past the late writes that are appended here.
+	cutoverOffset resumption
+	// mayBeLate says that the source's leader epoch is below that of the cutover offset, and that this log does not tell
+	// where their common records end.
 	mayBeLate bool
 	err       error
 }
 
 // findStarts has a result for each id.
 func (s *search) findStarts(ctx context.Context, from *source.Source, img *metadata.Image, view *source.View, ids []metadata.PartitionID) map[metadata.PartitionID]*searchStart {
-	cuts := maps.Clone(s.clean)
-	for _, cut := range img.Cuts() {
-		if clean := cuts[cut.PartitionID]; cut.EpochsBelow > clean.EpochsBelow || cut.Offset > clean.Offset {
-			cuts[cut.PartitionID] = cut
+	cutoverOffsets := maps.Clone(s.clean)
+	for _, cutoverOffset := range img.Cuts() {
+		if clean := cutoverOffsets[cutoverOffset.PartitionID]; cutoverOffset.EpochsBelow > clean.EpochsBelow || cutoverOffset.Offset > clean.Offset {
+			cutoverOffsets[cutoverOffset.PartitionID] = cutoverOffset
 		}
 	}
 	starts, asked := map[metadata.PartitionID]*searchStart{}, map[metadata.PartitionID]int32{}
 	for _, id := range ids {
-		cut := resumption{id, cuts[id].Offset, cuts[id].EpochsBelow - 1}
-		starts[id] = &searchStart{resumption: cut, cut: cut}
-		if there, _ := partitionIn(view, id); cut.Epoch >= 0 && there.LeaderEpoch >= 0 && there.LeaderEpoch != cut.Epoch {
-			asked[id], starts[id].mayBeLate = min(cut.Epoch, there.LeaderEpoch), there.LeaderEpoch < cut.Epoch && img.TopicByID(id.Topic) != nil
+		cutoverOffset := resumption{id, cutoverOffsets[id].Offset, cutoverOffsets[id].EpochsBelow - 1}
+		starts[id] = &searchStart{resumption: cutoverOffset, cutoverOffset: cutoverOffset}
+		if there, _ := partitionIn(view, id); cutoverOffset.Epoch >= 0 && there.LeaderEpoch >= 0 && there.LeaderEpoch != cutoverOffset.Epoch {
+			asked[id], starts[id].mayBeLate = min(cutoverOffset.Epoch, there.LeaderEpoch), there.LeaderEpoch < cutoverOffset.Epoch && img.TopicByID(id.Topic) != nil
 		}
 	}
 	for len(asked) > 0 {
@@ -51,7 +52,7 @@ func (s *search) findStarts(ctx context.Context, from *source.Source, img *metad
 			}
 			start.Offset, start.Epoch = min(start.Offset, end.End), min(asked[id], end.Epoch)
 			asked[id] = start.Epoch
-			if start.Epoch < start.cut.Epoch && img.TopicByID(id.Topic) != nil {
+			if start.Epoch < start.cutoverOffset.Epoch && img.TopicByID(id.Topic) != nil {
 				earlier = append(earlier, start)
 			}
 		}
@@ -69,8 +70,8 @@ func (s *search) findStarts(ctx context.Context, from *source.Source, img *metad
 // lowerToEpochEnd moves a start back to the end of its epoch in this cluster's log. If this log lacks the epoch, the start gets the one
 // before. A start stays if its cut has moved, because the log then has the source's records at other offsets.
 func (s *search) lowerToEpochEnd(ctx context.Context, start *searchStart) error {
-	here, err := s.service.askBatchBefore(ctx, start.cut)
-	if err != nil || here.End.Epoch != start.cut.Epoch || here.End.EndOffset != start.cut.Offset {
+	here, err := s.service.askBatchBefore(ctx, start.cutoverOffset)
+	if err != nil || here.End.Epoch != start.cutoverOffset.Epoch || here.End.EndOffset != start.cutoverOffset.Offset {
 		return err
 	}
 	if here, err = s.service.askBatchBefore(ctx, start.resumption); here.End.Epoch >= 0 && here.End.EndOffset >= 0 {
@@ -119,5 +120,5 @@ func (s *search) compareStarts(ctx context.Context, from *source.Source, img *me
 }
 
 func (s *search) reportDivergence(partition string) {
-	s.troubles = slices.Insert(s.troubles, 0, Trouble{Partition: -1, What: divergence(partition) + " The search misses such records, so keep the source."})
+	s.problems = slices.Insert(s.problems, 0, Trouble{Partition: -1, What: divergence(partition) + " The search misses such records, so keep the source."})
 }

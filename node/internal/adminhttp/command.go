@@ -32,7 +32,7 @@ func (serve Command) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, &timelyBody{r.Body, http.NewResponseController(w), time.Now().Add(commandBodyTime)}, MaxCommandBytes)
 	switch body, err := serve(r, who); {
 	case err != nil:
-		refuseCommand(w, err)
+		rejectCommand(w, err)
 	case body == nil:
 		w.WriteHeader(http.StatusNoContent)
 	default:
@@ -40,8 +40,9 @@ func (serve Command) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuseCommand responds with the status of an error. Kafka's description of the code adds nothing to our text, and is left out.
-func refuseCommand(w http.ResponseWriter, err error) {
+// rejectCommand responds with the HTTP status of an error. It leaves out Kafka's description of the code, which adds nothing
+// to gregor's text.
+func rejectCommand(w http.ResponseWriter, err error) {
 	for kind, status := range map[*kerr.Error]int{
 		kerr.InvalidRequest: http.StatusBadRequest, kerr.ResourceNotFound: http.StatusNotFound,
 		kerr.PolicyViolation: http.StatusConflict, kerr.InvalidUpdateVersion: http.StatusConflict,

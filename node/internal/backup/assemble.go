@@ -18,21 +18,22 @@ type assembly struct {
 	// began is a revision from before the hold. metadata was read after the hold.
 	began    int64
 	metadata snapshot.Snapshot
-	// answers are by broker. A broker that took no part, or did not finish, has none.
-	answers map[int32]answer
+	// responses are by broker. A broker that took no part, or did not finish, has no entry.
+	responses map[int32]stepResponse
 	// logEnds serves the partitions without a report.
 	logEnds map[metadata.PartitionID]int64
 	// previous is nil for the first restore point.
 	previous *Point
-	// patience is for how long the cleanup waits for the bundles of a broker that does not report.
-	patience time.Duration
+	// reportTimeout is how long the cleanup waits for the bundles of a broker that does not report.
+	reportTimeout time.Duration
 }
 
 // passing are the values of Cut.Behind that usually last only a moment.
 var passing = []string{behindNoLeader, behindNewLeader, behindUncommitted, behindCompacted, behindTiered, behindDeleted}
 
-// assemble makes the restore point. unsettled says that a partition has just fallen behind, for a reason that is likely to pass.
-func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
+// assemble makes the restore point. changed says that a partition has just fallen behind, for a reason that is likely to
+// pass.
+func (a *assembly) assemble() (p *Point, changed bool, _ error) {
 	img, err := metadata.FromKVs(a.metadata.KVs, a.metadata.Revision)
 	if err != nil {
 		return nil, false, err
@@ -40,7 +41,7 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 	p = &Point{Format: pointFormat, Name: a.name, TakenMs: a.takenMs, Records: a.records, MovesOffsets: true}
 	var earlier map[metadata.PartitionID]Cut
 	if a.previous != nil {
-		p.Previous, earlier = a.previous.Name, a.previous.cutsByID()
+		p.Previous, earlier = a.previous.Name, a.previous.rangesByID()
 	}
 	reports := a.leadersReports(img)
 	keys := map[metadata.PartitionID]*metadata.Tier{}
@@ -50,7 +51,7 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 			key := img.Tier(t.ID, id.Partition)
 			if !a.records {
 				if key.IsTiered() {
-					p.Cuts = append(p.Cuts, a.withLogEnd(cutAtKey(id, key), earlier[id]))
+					p.Cuts = append(p.Cuts, a.withLogEnd(rangeAtKey(id, key), earlier[id]))
 				}
 				continue
 			}
@@ -69,31 +70,31 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 				p.Cuts, keys[id] = append(p.Cuts, r.Cut), r.tierKey()
 				continue
 			}
-			cut := cutAtKey(id, key)
+			restoreRange := rangeAtKey(id, key)
 			if disablesCopy(t) {
-				cut.Start, old.Start, old.End = cut.End, 0, 0 // the old cut would keep its records in a full bucket
+				restoreRange.Start, old.Start, old.End = restoreRange.End, 0, 0 // the old cut would keep its records in a full bucket
 			} else if known && a.previous.leavesOut(id) {
 				old.Start, old.End = 0, 0 // that cut was at the log end, and would now pass for a log start
 			}
 			switch {
-			case t.Name == metadata.ShareStateTopic && old.Start < old.End && cut.Start > old.Start:
-				cut, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition) // the bucket may lack the snapshots that replace the pruned records
-			case known && old.End > cut.End:
-				cut, keys[id] = withoutDeleted(old, a.previous.image.Tier(t.ID, id.Partition), key)
+			case t.Name == metadata.ShareStateTopic && old.Start < old.End && restoreRange.Start > old.Start:
+				restoreRange, keys[id] = old, a.previous.image.Tier(t.ID, id.Partition) // the bucket may lack the snapshots that replace the pruned records
+			case known && old.End > restoreRange.End:
+				restoreRange, keys[id] = withoutDeleted(old, a.previous.image.Tier(t.ID, id.Partition), key)
 			case known && a.previous.knowsLogStart(id, key):
-				cut.Start = max(cut.Start, old.Start) // the key follows the log start only an object at a time
+				restoreRange.Start = max(restoreRange.Start, old.Start) // the key follows the log start only an object at a time
 			}
-			if cut.Behind = r.Behind; !reported {
-				cut.Behind = a.whyUnreported(img, part, known || key != nil)
+			if restoreRange.Behind = r.Behind; !reported {
+				restoreRange.Behind = a.whyUnreported(img, part, known || key != nil)
 			}
-			cut = a.withLogEnd(cut, old)
-			cut.Latest, cut.Rate = max(cut.Latest, r.Latest), max(cut.Rate, old.Rate, r.Rate)
-			unsettled = unsettled || !old.isOld() && slices.Contains(passing, cut.Behind)
-			p.Cuts = append(p.Cuts, cut)
+			restoreRange = a.withLogEnd(restoreRange, old)
+			restoreRange.Latest, restoreRange.Rate = max(restoreRange.Latest, r.Latest), max(restoreRange.Rate, old.Rate, r.Rate)
+			changed = changed || !old.isOld() && slices.Contains(passing, restoreRange.Behind)
+			p.Cuts = append(p.Cuts, restoreRange)
 		}
 	}
 	if a.previous != nil && slices.ContainsFunc(p.Cuts, func(c Cut) bool { return c.Behind == behindNoResponse }) {
-		if since := cmp.Or(a.previous.UnfinishedMs, a.takenMs); max(a.takenMs-since, since-a.takenMs) <= a.patience.Milliseconds() {
+		if since := cmp.Or(a.previous.UnfinishedMs, a.takenMs); max(a.takenMs-since, since-a.takenMs) <= a.reportTimeout.Milliseconds() {
 			p.Unfinished, p.UnfinishedMs = a.previous.floor(), since
 		}
 	}
@@ -106,14 +107,15 @@ func (a *assembly) assemble() (p *Point, unsettled bool, _ error) {
 	if p.Metadata.KVs, p.Secrets, err = withoutSecrets(p.Metadata.KVs); err != nil {
 		return nil, false, err
 	}
-	return p, unsettled, p.validate()
+	return p, changed, p.validate()
 }
 
-// withoutDeleted gives an old cut and its key the log start of the present key, which ends below the cut. Otherwise deleted records would stay
-// in the bucket for as long as the partition is behind, and a full bucket keeps it behind. Both keys may be nil.
-func withoutDeleted(cut Cut, key, present *metadata.Tier) (Cut, *metadata.Tier) {
+// withoutDeleted gives an old range and its key the log start of the present key, which ends below the end of the range.
+// Otherwise deleted records would stay in the bucket for as long as the partition is behind, and a full bucket keeps it
+// behind. Both keys may be nil.
+func withoutDeleted(restoreRange Cut, key, present *metadata.Tier) (Cut, *metadata.Tier) {
 	if key == nil || present == nil || present.Series != key.Series || present.Start <= key.Start {
-		return cut, key
+		return restoreRange, key
 	}
 	next := *key
 	if next.Start = present.Start; next.Start >= next.End {
@@ -124,8 +126,8 @@ func withoutDeleted(cut Cut, key, present *metadata.Tier) (Cut, *metadata.Tier) 
 	} else if present.Object == key.Object {
 		next.Bytes, next.OldestStart, next.OldestEnd, next.Oldest = present.Bytes, present.OldestStart, present.OldestEnd, present.Oldest
 	}
-	cut.Start = max(cut.Start, next.Start)
-	return cut, &next
+	restoreRange.Start = max(restoreRange.Start, next.Start)
+	return restoreRange, &next
 }
 
 // knowsLogStart says whether the Start of a cut is a log start that also holds for a later tier key, which may be nil. The cuts of tiered
@@ -144,8 +146,8 @@ func (p *Point) leavesOut(id metadata.PartitionID) bool {
 // that it was replaced.
 func (a *assembly) leadersReports(img *metadata.Image) map[metadata.PartitionID]report {
 	reports := map[metadata.PartitionID]report{}
-	for broker, answer := range a.answers {
-		for _, r := range answer.Reports {
+	for broker, response := range a.responses {
+		for _, r := range response.Reports {
 			t := img.TopicByID(r.Topic)
 			if t == nil || r.Partition < 0 || int(r.Partition) >= len(t.Partitions) {
 				continue
@@ -170,11 +172,11 @@ func (r *report) tierKey() *metadata.Tier {
 // whyUnreported returns Cut.Behind for a partition that its leader has not reported. It is "" for a partition that was created
 // during the hold or after it, and so had no records.
 func (a *assembly) whyUnreported(img *metadata.Image, part *metadata.Partition, existed bool) string {
-	_, answered := a.answers[part.Leader]
+	_, responded := a.responses[part.Leader]
 	switch {
 	case part.Leader == metadata.NoLeader:
 		return behindNoLeader
-	case !answered:
+	case !responded:
 		return behindNoResponse
 	case !existed && part.LeaderEpoch == img.FirstLeaderEpoch() && part.Revision > a.began:
 		return ""
@@ -182,8 +184,8 @@ func (a *assembly) whyUnreported(img *metadata.Image, part *metadata.Partition, 
 	return behindNewLeader
 }
 
-// cutAtKey returns the cut that needs no bundle. The key may be nil.
-func cutAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
+// rangeAtKey returns the range that can be restored without a bundle. The key may be nil.
+func rangeAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
 	switch {
 	case key == nil:
 		return Cut{PartitionID: id}
@@ -193,10 +195,10 @@ func cutAtKey(id metadata.PartitionID, key *metadata.Tier) Cut {
 	return Cut{PartitionID: id, Start: key.Start, End: key.End, Latest: key.End}
 }
 
-// bundlesOf returns the bundles that the cuts may need, the oldest first.
-func (a *assembly) bundlesOf(cuts []Cut) []Bundle {
+// bundlesOf returns the bundles that the ranges may need, the oldest first.
+func (a *assembly) bundlesOf(ranges []Cut) []Bundle {
 	spans := map[Span]bool{} // many cuts have the same span
-	for _, c := range cuts {
+	for _, c := range ranges {
 		for _, s := range c.spans() {
 			spans[s] = true
 		}
@@ -205,8 +207,8 @@ func (a *assembly) bundlesOf(cuts []Cut) []Bundle {
 	if a.previous != nil {
 		lists = append(lists, a.previous.Bundles)
 	}
-	for _, answer := range a.answers {
-		lists = append(lists, answer.Bundles)
+	for _, response := range a.responses {
+		lists = append(lists, response.Bundles)
 	}
 	return bundlesIn(spans, lists...)
 }

@@ -344,7 +344,7 @@ func TestShareStateThatIsBehindKeepsItsPrunedRecords(t *testing.T) {
 		}
 		p, _, err := a.assemble()
 		must(t, err)
-		if cut, key := p.cutsByID()[id], p.image.Tier(labTopic, 1); cut.Start != 0 || cut.End != 2 || key.End != 1 {
+		if cut, key := p.rangesByID()[id], p.image.Tier(labTopic, 1); cut.Start != 0 || cut.End != 2 || key.End != 1 {
 			t.Errorf("the cut is %+v, with the key %+v", cut, key)
 		}
 	})

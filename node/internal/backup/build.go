@@ -40,15 +40,16 @@ type RestoreOptions struct {
 type Restorer struct {
 	o       RestoreOptions
 	restore metadata.Restore
-	bucket  *patientStore
+	bucket  *retryingStore
 	point   *Point
-	// cuts are those of the restore point. later has the highest offsets and rates that this and the later restore points know.
-	cuts, later map[metadata.PartitionID]Cut
+	// ranges are the ranges of the restore point. later has the highest offsets and rates that this and the later restore
+	// points know.
+	ranges, later map[metadata.PartitionID]Cut
 }
 
 // NewRestorer reads the restore point of a restore.
 func NewRestorer(ctx context.Context, o RestoreOptions, restore metadata.Restore) (_ *Restorer, err error) {
-	r := &Restorer{o: o, restore: restore, bucket: &patientStore{Store: o.Bucket, log: o.Log}}
+	r := &Restorer{o: o, restore: restore, bucket: &retryingStore{Store: o.Bucket, log: o.Log}}
 	if r.point, err = readPoint(ctx, r.bucket, o.ClusterID, restore.Source.Point); err != nil {
 		return nil, fmt.Errorf("restore from remote.storage.url: %w", err)
 	}
@@ -59,8 +60,8 @@ func NewRestorer(ctx context.Context, o RestoreOptions, restore metadata.Restore
 			r.point.Cuts[i] = Cut{PartitionID: c.PartitionID, Latest: max(c.End, c.Latest), Rate: c.Rate}
 		}
 	}
-	r.cuts = r.point.cutsByID()
-	if r.later, err = r.point.laterCuts(ctx, r.bucket, restore.Source.Newest); err != nil {
+	r.ranges = r.point.rangesByID()
+	if r.later, err = r.point.laterRanges(ctx, r.bucket, restore.Source.Newest); err != nil {
 		return nil, fmt.Errorf("restore from remote.storage.url: %w", err)
 	}
 	return r, nil
@@ -167,7 +168,7 @@ func (r *Restorer) resume(ctx context.Context, builds map[*reading]*build) error
 }
 
 // buildAll reads the records of some builds, passes each build to end, and logs the progress.
-func (p *Point) buildAll(ctx context.Context, bucket *patientStore, budget readBudget, builds map[*reading]*build, end func(*build) error) error {
+func (p *Point) buildAll(ctx context.Context, bucket *retryingStore, budget readBudget, builds map[*reading]*build, end func(*build) error) error {
 	var built atomic.Int64
 	progress := func(e *zerolog.Event) {
 		e.Str("restore_point", p.Name).Int64("logs_built", built.Load()).Int("logs", len(builds)).Int64("bytes_loaded", bucket.loaded.Load())

@@ -16,7 +16,7 @@ import (
 const progressInterval = 5 * time.Second
 
 // logProgress logs how far the downloads of some readings have come, until stop is called. Call it before the readings begin.
-func (p *Point) logProgress(ctx context.Context, bucket *patientStore, readings []*reading, objectBytes int64, fields func(*zerolog.Event)) (stop func()) {
+func (p *Point) logProgress(ctx context.Context, bucket *retryingStore, readings []*reading, objectBytes int64, fields func(*zerolog.Event)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	bundles, wanted, loadedBefore := p.bundlesOf(readings), wantedBy(afterObjects(readings)), bucket.loaded.Load()
 	var running sync.WaitGroup
@@ -58,7 +58,7 @@ func afterObjects(readings []*reading) (copies []*reading) {
 
 // downloadBytes reads the indexes of bundles, because the bundles also have the records of other partitions. A bundle whose index cannot
 // be read counts whole.
-func (p *Point) downloadBytes(ctx context.Context, bucket *patientStore, bundles []Bundle, wanted func(Bundle, run) bool) int64 {
+func (p *Point) downloadBytes(ctx context.Context, bucket *retryingStore, bundles []Bundle, wanted func(Bundle, run) bool) int64 {
 	var sum atomic.Int64
 	_ = inParallel(ctx, bundles, func(ctx context.Context, b Bundle) error { // it fails only when the estimate is no longer needed
 		if l := selectRuns(ctx, bucket.Store, p.image.ClusterID, b, wanted); l.err == nil {

@@ -56,7 +56,7 @@ func TestOnlyTheWantedPartOfABundleCounts(t *testing.T) {
 		}
 		p.Bundles = w.written
 		small := []*reading{p.newReading(cut, func([]byte) error { return nil })}
-		bucket := &patientStore{Store: l.bucket}
+		bucket := &retryingStore{Store: l.bucket}
 		expected := p.downloadBytes(t.Context(), bucket, p.bundlesOf(small), wantedBy(small))
 		l.bucket.SetLatency(time.Second)
 		began := time.Now()

@@ -109,17 +109,17 @@ func TestOldBacklogsAfterARestart(t *testing.T) {
 		l.megabytes(records)
 		partition, err := l.brokers[1].o.Partitions.Partition("t", 0)
 		must(t, err)
-		cut := partitionCut{Cut: replication.Cut{Partition: partition, Offset: records}, log: l.log(0)}
+		cut := heldPartition{Cut: replication.Cut{Partition: partition, Offset: records}, log: l.log(0)}
 		for name, c := range map[string]struct {
 			previous previousPoint
 			isOld    bool
 		}{
 			"the backup was off":            {previousPoint{lacksRecords: true}, true},
-			"the first backup is under way": {previousPoint{cuts: map[metadata.PartitionID]Cut{cut.id: {Latest: records}}}, true},
-			"the records came since":        {previousPoint{cuts: map[metadata.PartitionID]Cut{cut.id: {Latest: 1}}}, false},
+			"the first backup is under way": {previousPoint{ranges: map[metadata.PartitionID]Cut{cut.id: {Latest: records}}}, true},
+			"the records came since":        {previousPoint{ranges: map[metadata.PartitionID]Cut{cut.id: {Latest: 1}}}, false},
 			"the topic is new":              {previousPoint{}, false},
 		} {
-			job := &bundleJob{question: question{Previous: "1"}, previous: func() previousPoint { return c.previous }}
+			job := &bundleJob{stepRequest: stepRequest{Previous: "1"}, previous: func() previousPoint { return c.previous }}
 			if got := new(bundler).hasOldBacklog(t.Context(), job, cut, 0); got != c.isOld {
 				t.Errorf("%s: the backlog is old: %v", name, got)
 			}

@@ -69,9 +69,10 @@ type bundler struct {
 	latestAt time.Time
 }
 
-// write bundles the records below the cuts of a hold. It waits for a bucket that fails, so that no bundle is uploaded in vain.
-func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error) {
-	cuts, ok := job.hold.Cuts()
+// write bundles the records below the offsets of a hold. It waits for a bucket that fails, so that no bundle is uploaded in
+// vain.
+func (b *bundler) write(ctx context.Context, job *bundleJob) (a stepResponse, _ error) {
+	heldOffsets, ok := job.hold.Cuts()
 	img := job.hold.Image()
 	if !ok {
 		return a, errNotHeld
@@ -97,16 +98,16 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 	spans := map[Span]bool{}
 	var work background.Work
 	leftOut := map[*metadata.Topic]bool{} // resolving a topic's settings takes longer than the rest of an idle partition
-	for _, cut := range cuts {
+	for _, held := range heldOffsets {
 		work.Yield()
-		id := metadata.PartitionID{Topic: metadata.ID(cut.Partition.TopicID()), Partition: cut.Partition.Index()}
+		id := metadata.PartitionID{Topic: metadata.ID(held.Partition.TopicID()), Partition: held.Partition.Index()}
 		topic := img.TopicByID(id.Topic)
-		log, err := cut.Log()
+		log, err := held.Log()
 		if topic == nil || err != nil {
 			continue // the coordinator names the partitions that no broker reports
 		}
-		p := partitionCut{Cut: cut, id: id, log: log, key: img.Tier(id.Topic, id.Partition), unreadableAt: b.chains[id].unreadableAt}
-		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: cut.LeaderEpoch}
+		p := heldPartition{Cut: held, id: id, log: log, key: img.Tier(id.Topic, id.Partition), unreadableAt: b.chains[id].unreadableAt}
+		r := report{Cut: Cut{PartitionID: id, Latest: log.LogEndOffset()}, LeaderEpoch: held.LeaderEpoch}
 		if state := log.Compaction(); state != nil {
 			r.Origin = state.Origin
 		}
@@ -130,7 +131,7 @@ func (b *bundler) write(ctx context.Context, job *bundleJob) (a answer, _ error)
 		a.Reports = append(a.Reports, r)
 	}
 	if err := w.finish(); err != nil {
-		return answer{}, err
+		return stepResponse{}, err
 	}
 	for _, bundle := range w.written {
 		b.stored.Add(bundle.Bytes)
@@ -159,7 +160,7 @@ func (b *bundler) readPrevious(ctx context.Context, name string) previousPoint {
 		b.o.Log.Warn().Err(err).Msg("cannot read the previous restore point; the newest records are uploaded again")
 		return previousPoint{}
 	}
-	return previousPoint{image: p.image, cuts: p.cutsByID(), bundles: p.Bundles, lacksRecords: !p.Records}
+	return previousPoint{image: p.image, ranges: p.rangesByID(), bundles: p.Bundles, lacksRecords: !p.Records}
 }
 
 // putUntilStored stores a bundle, for as long as the cluster may write to the bucket and backs up records.
@@ -219,8 +220,8 @@ func (b *bundler) forgetLost(ctx context.Context, cluster string) error {
 	return err
 }
 
-// partitionCut is a cut with the log and the tier key that the partition had at the hold.
-type partitionCut struct {
+// heldPartition is the offset at which a partition was held, with the log and the tier key that it had at that moment.
+type heldPartition struct {
 	replication.Cut
 	id  metadata.PartitionID
 	log *storage.Log
@@ -236,7 +237,7 @@ func (r *report) setKey(key *metadata.Tier) {
 }
 
 // leaveOut reports a partition whose records are not backed up. Only what is tiered comes back.
-func (p *partitionCut) leaveOut(r *report) {
+func (p *heldPartition) leaveOut(r *report) {
 	r.setKey(p.key)
 	if r.Start, r.End = r.Latest, r.Latest; p.key.IsTiered() {
 		r.Start, r.End = p.key.End, p.key.End
@@ -245,7 +246,7 @@ func (p *partitionCut) leaveOut(r *report) {
 
 // extend bundles the records from the end of a partition's chain to its cut, and fills in the report. It returns an error only if
 // the bucket fails. A partition that is behind loses its chain.
-func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p partitionCut, r *report) (chain, error) {
+func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p heldPartition, r *report) (chain, error) {
 	if p.Offset == replication.Unknown {
 		r.Behind = behindUncommitted
 		return chain{}, nil
@@ -298,14 +299,14 @@ func (b *bundler) extend(ctx context.Context, w *bundleWriter, job *bundleJob, p
 // hasOldBacklog says whether a partition has more than an object of records, from an offset on, that are older than the previous restore
 // point. The copier is about to upload these records, so a bundle would send them twice. That is the state of all partitions towards the
 // end of a first backup. Newer records do not count, because the copier never catches up with a busy partition.
-func (b *bundler) hasOldBacklog(ctx context.Context, job *bundleJob, p partitionCut, from int64) bool {
+func (b *bundler) hasOldBacklog(ctx context.Context, job *bundleJob, p heldPartition, from int64) bool {
 	oldEnd, known := b.latest[p.id]
 	switch {
 	case known:
 	case job.Previous == "" || job.previous().lacksRecords:
 		oldEnd = p.Offset
 	default: // this broker has become the leader since, or has restarted
-		oldEnd = job.previous().cuts[p.id].Latest
+		oldEnd = job.previous().ranges[p.id].Latest
 	}
 	exceeds, err := p.exceeds(ctx, from, min(oldEnd, p.Offset), object.MaxBytes)
 	return err == nil && exceeds // reading the records meets the error again
@@ -313,7 +314,7 @@ func (b *bundler) hasOldBacklog(ctx context.Context, job *bundleJob, p partition
 
 // continuesKey says whether the objects of the tier key and the log's records above them make up the log. They do not while the
 // copier writes a new series: after an unclean election, or after the cleaner has removed a tombstone that was never copied.
-func (p *partitionCut) continuesKey() bool {
+func (p *heldPartition) continuesKey() bool {
 	switch k := p.key; {
 	case k == nil || k.End > p.Offset:
 		return false
@@ -329,7 +330,7 @@ func (p *partitionCut) continuesKey() bool {
 // mayBeCompacted says whether the cleaner may have changed a bundled batch, from an offset on, because of a record above the cut. The
 // cleaner may have removed a record, or cleared the flag of a transaction that was open at the cut. It waits for the copier, and notes its
 // progress only when it has finished. Its basis, if it has one, is stored before it changes anything.
-func (b *bundler) mayBeCompacted(p partitionCut, from int64, gaps bool) bool {
+func (b *bundler) mayBeCompacted(p heldPartition, from int64, gaps bool) bool {
 	reach := p.log.CleanedBelow()
 	if key := b.o.Cluster.Image().Tier(p.id.Topic, p.id.Partition); key != nil {
 		reach = max(reach, key.End)
@@ -341,7 +342,7 @@ func (b *bundler) mayBeCompacted(p partitionCut, from int64, gaps bool) bool {
 }
 
 // measure returns why the records from an offset to the cut are not bundled, or "".
-func (p *partitionCut) measure(ctx context.Context, from int64) (behind string) {
+func (p *heldPartition) measure(ctx context.Context, from int64) (behind string) {
 	switch tooMany, err := p.exceeds(ctx, from, p.Offset, maxUncopied); {
 	case err != nil:
 		return string(whyUnreadable(err))
@@ -352,7 +353,7 @@ func (p *partitionCut) measure(ctx context.Context, from int64) (behind string) 
 }
 
 // exceeds says whether the batches between two offsets have more bytes than a limit. It reads no records.
-func (p *partitionCut) exceeds(ctx context.Context, from, to, limit int64) (bool, error) {
+func (p *heldPartition) exceeds(ctx context.Context, from, to, limit int64) (bool, error) {
 	if p.log.Size() <= limit {
 		return false, nil
 	}
@@ -384,7 +385,7 @@ func whyUnreadable(err error) unreadable {
 }
 
 // copyTo adds the batches from an offset to the cut to the bundles. gaps says that some offsets have no record.
-func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
+func (p *heldPartition) copyTo(ctx context.Context, w *bundleWriter, from int64) (gaps bool, _ error) {
 	if from < p.unreadableAt && p.unreadableAt < p.Offset {
 		if _, _, err := p.readRun(ctx, nil, p.unreadableAt); err != nil {
 			return false, err
@@ -411,7 +412,7 @@ func (p *partitionCut) copyTo(ctx context.Context, w *bundleWriter, from int64) 
 
 // readRun reads the next intact batches below the cut into a buffer, and returns them with their end offset. After an error, a read
 // that hangs may still write to the buffer.
-func (p *partitionCut) readRun(ctx context.Context, buffer []byte, from int64) (batches []byte, to int64, _ error) {
+func (p *heldPartition) readRun(ctx context.Context, buffer []byte, from int64) (batches []byte, to int64, _ error) {
 	batches, err := replication.ReadInDir(ctx, p.Partition, func() ([]byte, error) {
 		s, err := p.log.ReadOnDisk(from, runBytes, p.Offset)
 		if err != nil {

@@ -40,7 +40,7 @@ func TestCompactionOfATransactionThatWasOpenAtTheCutIsNoticed(t *testing.T) {
 	if logs.Clean(time.Now()) != 1 {
 		t.Fatal("the log was not compacted")
 	}
-	b, cut := &bundler{o: &Options{Cluster: emptyCluster{}}}, partitionCut{log: log}
+	b, cut := &bundler{o: &Options{Cluster: emptyCluster{}}}, heldPartition{log: log}
 	for offset, want := range map[int64]bool{1: true, 2: false} {
 		if cut.Offset = offset; b.mayBeCompacted(cut, 0, false) != want {
 			t.Errorf("with a cut at %d: %v", offset, !want)

@@ -52,15 +52,15 @@ func (c *chain) add(broker int32, number int64) {
 	c.spans[len(c.spans)-1].Last = number
 }
 
-// describe gives a cut the bundles of the chain.
-func (c *chain) describe(cut *Cut) {
+// describe gives a range the bundles of the chain.
+func (c *chain) describe(restoreRange *Cut) {
 	if last := len(c.spans) - 1; last >= 0 {
-		cut.Earlier, cut.Span, cut.Epoch = c.spans[:last], c.spans[last], new(c.endEpoch)
+		restoreRange.Earlier, restoreRange.Span, restoreRange.Epoch = c.spans[:last], c.spans[last], new(c.endEpoch)
 	}
 }
 
 // resume returns the chain that the next run continues: the broker's own, that of the previous restore point, or an empty one.
-func (p *partitionCut) resume(ctx context.Context, own chain, start int64, job *bundleJob) chain {
+func (p *heldPartition) resume(ctx context.Context, own chain, start int64, job *bundleJob) chain {
 	empty := emptyChain(p.LeaderEpoch, p.key, start)
 	found := own
 	if own.leaderEpoch != p.LeaderEpoch || !own.usable(job.Floor) || own.inherited > 0 && !job.Spans {
@@ -103,22 +103,22 @@ func (c *chain) followKey(series, keyEnd int64) {
 }
 
 // inherit returns the partition's chain in the previous restore point, if that chain has the records from an offset on.
-func (p *partitionCut) inherit(job *bundleJob, from int64) chain {
+func (p *heldPartition) inherit(job *bundleJob, from int64) chain {
 	previous := job.previous()
-	cut := previous.cuts[p.id]
-	if cut.Epoch == nil || *cut.Epoch < 0 {
+	restoreRange := previous.ranges[p.id]
+	if restoreRange.Epoch == nil || *restoreRange.Epoch < 0 {
 		return chain{}
 	}
 	if origin := p.log.OriginEpoch(); origin > 0 {
-		if _, epoch := previous.image.TopicByID(p.id.Topic).LeaderOf(p.id.Partition); epoch < origin || cut.Behind != "" {
+		if _, epoch := previous.image.TopicByID(p.id.Topic).LeaderOf(p.id.Partition); epoch < origin || restoreRange.Behind != "" {
 			return chain{} // the cut may be from before the log started over
 		}
 	}
-	c := emptyChain(p.LeaderEpoch, previous.image.Tier(p.id.Topic, p.id.Partition), cut.Start)
-	if c.spans = cut.spans(); c.end > from || !c.usable(job.Verified) || len(c.spans) >= maxSpans {
+	c := emptyChain(p.LeaderEpoch, previous.image.Tier(p.id.Topic, p.id.Partition), restoreRange.Start)
+	if c.spans = restoreRange.spans(); c.end > from || !c.usable(job.Verified) || len(c.spans) >= maxSpans {
 		return chain{}
 	}
-	c.end, c.endEpoch, c.inherited = cut.End, *cut.Epoch, len(c.spans)
+	c.end, c.endEpoch, c.inherited = restoreRange.End, *restoreRange.Epoch, len(c.spans)
 	job.inherited = previous.bundles
 	return c
 }
@@ -126,7 +126,7 @@ func (p *partitionCut) inherit(job *bundleJob, from int64) chain {
 // previousPoint is what a leader needs of the previous restore point. Its zero value has no cuts.
 type previousPoint struct {
 	image   *metadata.Image
-	cuts    map[metadata.PartitionID]Cut
+	ranges  map[metadata.PartitionID]Cut
 	bundles []Bundle
 	// lacksRecords says that remote.backup.enable was not set yet.
 	lacksRecords bool

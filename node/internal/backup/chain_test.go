@@ -115,13 +115,13 @@ func TestALostBundleIsReportedAndReplaced(t *testing.T) {
 		}
 		lost := l.term.previous.Bundles[0]
 		must(t, l.bucket.Delete(t.Context(), bundlesFolder(labCluster)+lost.name()))
-		must(t, l.term.surveyBucket(t.Context()))
+		must(t, l.term.inspectBucket(t.Context()))
 		l.wantDamaged(1)
 		p := l.point()
 		if l.wantRestored(p, "|xyz"); slices.Contains(p.Bundles, lost) {
 			t.Errorf("the next restore point names the bundles %v", p.Bundles)
 		}
-		must(t, l.term.surveyBucket(t.Context()))
+		must(t, l.term.inspectBucket(t.Context()))
 		l.wantDamaged(0)
 	})
 }

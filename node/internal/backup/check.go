@@ -21,7 +21,7 @@ type Content struct {
 
 // Contents lists the partitions of which the restore point has records, by topic name. topic selects one topic unless it is empty.
 func (p *Point) Contents(topic string) (contents []Content) {
-	for _, c := range p.cutsOf(topic) {
+	for _, c := range p.rangesOf(topic) {
 		r := p.newReading(c, nil)
 		content := Content{Topic: p.image.TopicByID(c.Topic).Name, Partition: c.Partition, Start: r.Start, Copied: r.Start, End: c.End, Behind: c.Behind}
 		if r.key != nil {
@@ -49,19 +49,19 @@ func disablesCopy(t *metadata.Topic) bool {
 	return strings.EqualFold(strings.TrimSpace(t.Configs["remote.log.copy.disable"]), "true")
 }
 
-func (p *Point) cutsOf(topic string) (cuts []Cut) {
+func (p *Point) rangesOf(topic string) (ranges []Cut) {
 	for _, c := range p.Cuts {
 		if topic == "" || p.image.TopicByID(c.Topic).Name == topic {
-			cuts = append(cuts, c)
+			ranges = append(ranges, c)
 		}
 	}
-	return cuts
+	return ranges
 }
 
 // Check looks for missing and damaged objects among those that the restore point needs, including the tiered records that stay in the
 // bucket at a restore. It reads the bundles and the footers of all objects, and with records also their records. The result has one
 // line for each range of missing offsets.
 func (p *Point) Check(ctx context.Context, store remote.Store, topic string, records bool) (findings []string, err error) {
-	_, findings, err = p.findMissing(ctx, forCommand(store), fullReadBudget, p.cutsOf(topic), records)
+	_, findings, err = p.findMissing(ctx, forCommand(store), fullReadBudget, p.rangesOf(topic), records)
 	return findings, err
 }

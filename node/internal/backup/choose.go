@@ -96,7 +96,7 @@ func Choose(ctx context.Context, store remote.Store, s Selection) (*Chosen, erro
 	} else if last < len(all)-1 {
 		return nil, fmt.Errorf("the restore point %s is %w or archived; --at %s selects the one before it", all[last+1].Name, errDamaged, formatTime(c.Newest))
 	}
-	if c.Point = c.selected; len(c.cutsBehind()) > 0 {
+	if c.Point = c.selected; len(c.rangesBehind()) > 0 {
 		if c.complete, err = c.lastComplete(ctx, store, all[:last]); err != nil {
 			return nil, err
 		}
@@ -127,8 +127,9 @@ func (c *Chosen) isWithinKeepTime(p *Point) bool {
 	return c.newest.TakenMs-p.TakenMs+c.newest.image.Backup().FullMs < c.newest.image.Backup().KeepMs
 }
 
-// cutsBehind returns the cuts that are behind, except those of the topics that are left out: no restore point has their new records.
-func (p *Point) cutsBehind() []Cut {
+// rangesBehind returns the ranges that are behind. It omits the topics that are excluded from the backup, because no restore
+// point has their new records.
+func (p *Point) rangesBehind() []Cut {
 	return slices.DeleteFunc(slices.Clone(p.Cuts), func(c Cut) bool { return !c.isOld() || disablesCopy(p.image.TopicByID(c.Topic)) })
 }
 
@@ -137,9 +138,9 @@ func (p *Point) cutsBehind() []Cut {
 func (p *Point) mayLackRecords(before *Point) bool {
 	var earlier map[metadata.PartitionID]Cut
 	if before != nil {
-		earlier = before.cutsByID()
+		earlier = before.rangesByID()
 	}
-	return slices.ContainsFunc(p.cutsBehind(), func(c Cut) bool {
+	return slices.ContainsFunc(p.rangesBehind(), func(c Cut) bool {
 		return c.Latest > c.End || c.End != earlier[c.PartitionID].End || c.Behind == behindNoResponse || c.Behind == behindNewLeader
 	})
 }
@@ -161,7 +162,7 @@ func (p *Point) lastComplete(ctx context.Context, store remote.Store, earlier []
 		if err != nil || p.taken().Sub(older.taken()) > lookBack || older.Records != p.Records || !p.descendsFrom(older) {
 			break
 		}
-		if previous = older.Previous; len(older.cutsBehind()) == 0 {
+		if previous = older.Previous; len(older.rangesBehind()) == 0 {
 			found = older
 			break
 		}

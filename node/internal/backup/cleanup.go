@@ -62,7 +62,7 @@ func (t *term) lookAfterBucket(ctx context.Context, keep time.Duration) (succeed
 	} else if deleted > 0 {
 		t.o.Log.Info().Int("deleted_objects", deleted).Msg("cleaned up the bucket")
 	}
-	err := errors.Join(t.surveyBucket(ctx), t.verifyKeys(ctx))
+	err := errors.Join(t.inspectBucket(ctx), t.verifyKeys(ctx))
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("cannot check whether the bucket has lost objects")
 	}
@@ -253,7 +253,7 @@ func (t *term) waitsForUndelete(ctx context.Context, below int64) (bool, error) 
 		if b.Fenced {
 			return nil
 		}
-		done, err := undeleteCall.Ask(ctx, t.o.Calls, b.ID, buildQuestion{DoneBelow: below})
+		done, err := undeleteCall.Ask(ctx, t.o.Calls, b.ID, buildRequest{DoneBelow: below})
 		if errors.Is(err, rpc.ErrUnknownCall) {
 			return nil // a broker without a bucket builds nothing
 		}

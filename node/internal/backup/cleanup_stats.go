@@ -27,7 +27,7 @@ type deleteCounters struct {
 	stats DeleteStats
 	// damaged counts the partitions that lacked an object at the verification after the last cleanup or take-over.
 	damaged atomic.Int64
-	// lackedBundle counts the partitions that lacked a bundle at the last survey.
+	// lackedBundle counts the partitions that lacked a bundle at the last listing of the bucket.
 	lackedBundle atomic.Int64
 }
 

@@ -176,7 +176,7 @@ func TestAPartitionWithoutALeaderKeepsOnlyItsOwnBundles(t *testing.T) {
 		needed := l.point().Bundles[0]
 		l.lead(1, metadata.NoLeader, 1)
 		l.apply()
-		l.term.unsettled = unsettledTries
+		l.term.restarts = maxRestarts
 		for _, value := range []string{"a", "b"} {
 			l.produce(0, value)
 			l.point()

@@ -31,15 +31,15 @@ func (r *Restorer) completeSurvivors(ctx context.Context, missing map[metadata.P
 	completions := map[*reading]*completion{}
 	var readings []*reading
 	for _, l := range r.o.Logs.Logs() {
-		cut, found := r.cuts[idOf(l)]
-		if !found || !r.lacksRecords(l, cut) || !r.keepsAllOffsets(cut) || r.isRestored(l, cut) || len(missing[cut.PartitionID]) > 0 {
+		restoreRange, found := r.ranges[idOf(l)]
+		if !found || !r.lacksRecords(l, restoreRange) || !r.keepsAllOffsets(restoreRange) || r.isRestored(l, restoreRange) || len(missing[restoreRange.PartitionID]) > 0 {
 			continue
 		}
 		c := &completion{log: l}
-		c.reading = r.point.newReading(cut, c.append)
+		c.reading = r.point.newReading(restoreRange, c.append)
 		// The comparison begins at the last committed record, because a deposed leader has other records above it.
-		c.from = max(min(l.HighWatermark(), cut.End)-1, c.Start)
-		if c.position = c.from; l.LogStartOffset() <= c.Start && c.from < min(l.LogEndOffset(), cut.End) {
+		c.from = max(min(l.HighWatermark(), restoreRange.End)-1, c.Start)
+		if c.position = c.from; l.LogStartOffset() <= c.Start && c.from < min(l.LogEndOffset(), restoreRange.End) {
 			completions[c.reading], readings = c, append(readings, c.reading)
 		}
 	}

@@ -30,14 +30,14 @@ const (
 	maxTimeouts = 10
 	// firstPause is the pause after a failed restore point. It doubles up to the interval.
 	firstPause = time.Second
-	// unsettledTries is how often a restore point is begun again because a partition changed meanwhile.
-	unsettledTries = 2
+	// maxRestarts is how often a restore point is begun again because a partition has changed meanwhile.
+	maxRestarts = 2
 	// A hold that ends too early doubles the limit of the next ones, up to longestHold. The limit halves after holdsToRelax holds
 	// that succeeded. So a cluster whose brokers are far apart gets restore points without tuning.
 	longestHold  = time.Second
 	holdsToRelax = 10
-	// maxPointsForRoom is how many expired restore points one attempt deletes to make room in a full bucket.
-	maxPointsForRoom = 3
+	// maxPointsForSpace is how many expired restore points one attempt deletes to free space in a full bucket.
+	maxPointsForSpace = 3
 )
 
 // coordinate runs a term whenever this broker is the coordinator of a cluster that may write to the bucket.
@@ -69,9 +69,9 @@ type term struct {
 	// intactFrom is above the numbers of the bundles that the bucket is known to have lost.
 	intactFrom atomic.Int64
 
-	// previous caches the newest restore point, and unsettled counts the restore points since that were begun again.
-	previous  *Point
-	unsettled int
+	// previous caches the newest restore point, and restarts counts the restore points since that were begun again.
+	previous *Point
+	restarts int
 	// began is when the last attempt began, and full says that the bucket had no space for its restore point.
 	began time.Time
 	full  bool
@@ -80,17 +80,17 @@ type term struct {
 	goodHolds  int
 	// otherKeep are the brokers whose keep time was not the cluster's at the last attempt.
 	otherKeep []int32
-	// ends has keepAnswer.Ends of each broker at the last attempt.
+	// ends has keepResponse.Ends of each broker at the last attempt.
 	ends map[int32]bool
 	// warnedOfMissingSetting says that the log has told that no broker enables the backup.
 	warnedOfMissingSetting bool
 }
 
 var (
-	errUnsettled    = errors.New("a partition changed while the restore point was written")
-	errHoldMissed   = errors.New("the brokers did not all respond within the limit")
-	errReadOnly     = errors.New("this cluster does not write to the bucket, because it is a drill or another cluster writes there")
-	errOtherCluster = errors.New("another cluster writes to the bucket")
+	errPartitionChanged = errors.New("a partition changed while the restore point was written")
+	errHoldMissed       = errors.New("the brokers did not all respond within the limit")
+	errReadOnly         = errors.New("this cluster does not write to the bucket, because it is a drill or another cluster writes there")
+	errOtherCluster     = errors.New("another cluster writes to the bucket")
 )
 
 func (t *term) writePoints(ctx context.Context) {
@@ -99,12 +99,12 @@ func (t *term) writePoints(ctx context.Context) {
 		t.attempting.Store(true)
 		switch err := t.writePoint(ctx); {
 		case err == nil:
-			wait, t.unsettled = t.untilDue(t.previous.TakenMs), 0
+			wait, t.restarts = t.untilDue(t.previous.TakenMs), 0
 			pause.Reset()
-			t.settle(nil)
-		case errors.Is(err, errUnsettled):
+			t.finishAttempt(nil)
+		case errors.Is(err, errPartitionChanged):
 			wait = pause.Next()
-			t.unsettled++
+			t.restarts++
 		case errors.Is(err, errHoldMissed) && t.raisedHold < longestHold:
 			t.o.Log.Info().Err(err).Msg("trying the restore point again with a longer hold")
 			pause.Reset()
@@ -115,15 +115,15 @@ func (t *term) writePoints(ctx context.Context) {
 		case ctx.Err() == nil:
 			t.o.Log.Warn().Err(err).Msg("cannot write a restore point; trying again")
 			wait = pause.Next()
-			t.settle(&err)
+			t.finishAttempt(&err)
 		}
 		t.attempting.Store(false)
 		t.size.measureSpace(ctx, t.o.Bucket)
 	}
 }
 
-// settle tells the cleanup, and the brokers that wait, how an attempt has ended.
-func (t *term) settle(failure *error) {
+// finishAttempt reports the outcome of an attempt to the cleanup and to the brokers that wait.
+func (t *term) finishAttempt(failure *error) {
 	t.failure.Store(failure)
 	signal(t.attempted)
 }
@@ -154,7 +154,7 @@ func (t *term) writePoint(ctx context.Context) error {
 	}
 	ready, records := t.prepareAll(ctx, name, state.Records)
 	brokers := slices.Sorted(maps.Keys(ready))
-	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: records, patience: t.cleanupInterval()}
+	a := &assembly{name: name, began: state.Revision, previous: t.previous, records: records, reportTimeout: t.cleanupInterval()}
 	if a.records {
 		if err = t.holdAll(ctx, name, brokers); err != nil {
 			return err
@@ -164,16 +164,16 @@ func (t *term) writePoint(ctx context.Context) error {
 	if a.metadata.KVs, a.metadata.Revision, err = retry.List(ctx, t.o.Metadata, ""); err != nil {
 		return err
 	}
-	a.answers = t.bundleAll(ctx, name, ready)
+	a.responses = t.bundleAll(ctx, name, ready)
 	a.logEnds = t.askLogEnds(ctx, a)
 	var p *Point
-	var unsettled bool
-	background.Run(func() { p, unsettled, err = a.assemble() })
+	var changed bool
+	background.Run(func() { p, changed, err = a.assemble() })
 	if err != nil {
 		return err
 	}
-	if unsettled && t.unsettled < unsettledTries {
-		return errUnsettled
+	if changed && t.restarts < maxRestarts {
+		return errPartitionChanged
 	}
 	if err = t.putPoint(ctx, p); err == nil {
 		_, err = t.store(ctx, completed(state, p))
@@ -206,7 +206,7 @@ func (t *term) putPoint(ctx context.Context, p *Point) (err error) {
 	}
 	name := pointsFolder(p.image.ClusterID) + p.Name
 	err = putPaced(ctx, t.o.Bucket, name, t.o.Pace, data)
-	for range maxPointsForRoom {
+	for range maxPointsForSpace {
 		if errors.Is(err, remote.ErrFull) && t.deleteExpiredPoint(ctx) {
 			err = putPaced(ctx, t.o.Bucket, name, t.o.Pace, data)
 		}
@@ -313,7 +313,7 @@ func (s *Service) store(ctx context.Context, state metadata.BackupState) (metada
 // prepareAll returns the responses of the brokers that take part, and whether the restore point has records. One broker begins the backup
 // of records and only all brokers together end it, also those that are down, so that neither a wrong file nor a missing line ends it.
 // The call also opens the connections, which must not happen during the hold.
-func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (ready map[int32]answer, records bool) {
+func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (ready map[int32]stepResponse, records bool) {
 	var brokers, ending []int32
 	registered := t.o.Cluster.Image().Brokers()
 	for _, b := range registered {
@@ -321,7 +321,7 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 			brokers = append(brokers, b.ID)
 		}
 	}
-	ready, err := t.askAll(ctx, brokers, question{Step: stepPrepare, Point: name}, callTimeout)
+	ready, err := t.askAll(ctx, brokers, stepRequest{Step: stepPrepare, Point: name}, callTimeout)
 	t.size.add(ready)
 	records = t.o.Config.Bool("remote.backup.enable")
 	for _, id := range brokers {
@@ -351,8 +351,8 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 // holdAll takes the cuts.
 func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error {
 	limit := max(t.o.Config.Duration("remote.backup.hold.ms"), t.raisedHold)
-	_, holdErr := t.askAll(ctx, brokers, question{Step: stepHold, Point: name, HoldMs: limit.Milliseconds()}, limit+callTimeout)
-	_, releaseErr := t.askAll(ctx, brokers, question{Step: stepRelease, Point: name}, callTimeout)
+	_, holdErr := t.askAll(ctx, brokers, stepRequest{Step: stepHold, Point: name, HoldMs: limit.Milliseconds()}, limit+callTimeout)
+	_, releaseErr := t.askAll(ctx, brokers, stepRequest{Step: stepRelease, Point: name}, callTimeout)
 	if err := errors.Join(holdErr, releaseErr); err != nil {
 		t.raisedHold, t.goodHolds = min(2*limit, longestHold), 0
 		return fmt.Errorf("%w of %v (remote.backup.hold.ms): %w", errHoldMissed, limit, err)
@@ -363,30 +363,30 @@ func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error 
 	return nil
 }
 
-func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]answer) map[int32]answer {
+func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]stepResponse) map[int32]stepResponse {
 	// Without a previous restore point nothing is known to keep older bundles.
-	q := question{Step: stepBundle, Point: name, Floor: numberOf(name), Spans: true}
+	q := stepRequest{Step: stepBundle, Point: name, Floor: numberOf(name), Spans: true}
 	if t.previous != nil {
 		// The bundles from before a take-over are not verified.
 		q.Verified = max(t.o.Cluster.Image().Backup().OwnFrom, t.intactFrom.Load())
 		q.Floor = max(t.previous.floor(), q.Verified)
 		// A broker of release 0.4.0 would drop the earlier spans of a cut when it became the coordinator. COMPAT(0.4)
-		if !slices.ContainsFunc(slices.Collect(maps.Values(ready)), func(a answer) bool { return !a.Spans }) {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(ready)), func(a stepResponse) bool { return !a.Spans }) {
 			q.Previous = t.previous.Name
 		}
 	}
-	answers, err := t.askAll(ctx, slices.Sorted(maps.Keys(ready)), q, max(bundleTimeout, t.interval))
+	responses, err := t.askAll(ctx, slices.Sorted(maps.Keys(ready)), q, max(bundleTimeout, t.interval))
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("some brokers could not write their bundles")
 	}
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		if err := t.findBundles(ctx, answers[id].Bundles); err != nil {
-			delete(answers, id)
+	for _, id := range slices.Sorted(maps.Keys(responses)) {
+		if err := t.findBundles(ctx, responses[id].Bundles); err != nil {
+			delete(responses, id)
 			t.o.Log.Warn().Err(err).Int32("broker", id).
 				Msg("cannot find a broker's bundles in the bucket; check remote.storage.url on that broker, and that the file system is mounted")
 		}
 	}
-	return answers
+	return responses
 }
 
 // findBundles looks up the bundles that no restore point has used yet. A broker may have written them to a copy of the bucket,
@@ -402,15 +402,16 @@ func (t *term) findBundles(ctx context.Context, bundles []Bundle) error {
 	return lookUp(ctx, t.o.Bucket, t.o.Cluster.Image().ClusterID, unseen)
 }
 
-// askAll asks brokers in parallel, again while they have no result. It returns the answers that it got, and the other brokers' errors.
+// askAll asks brokers in parallel, again while they have no result. It returns the responses that it got, and the other
+// brokers' errors.
 //
-// The timeout begins again whenever a broker reports progress. A broker that is given up misses the next restore point too, and then has
-// a larger backlog, so a fixed timeout could leave it behind for good.
-func (t *term) askAll(ctx context.Context, brokers []int32, q question, timeout time.Duration) (map[int32]answer, error) {
+// The timeout begins again whenever a broker reports progress. A broker that is given up misses the next restore point too,
+// and then has a larger backlog, so a fixed timeout could leave it behind for good.
+func (t *term) askAll(ctx context.Context, brokers []int32, q stepRequest, timeout time.Duration) (map[int32]stepResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, math.MaxInt64/maxTimeouts)*maxTimeouts)
 	defer cancel()
 	defer t.awaitsProgress.Store(false)
-	results, errs := make([]answer, len(brokers)), make([]error, len(brokers))
+	results, errs := make([]stepResponse, len(brokers)), make([]error, len(brokers))
 	var calls sync.WaitGroup
 	for i, id := range brokers {
 		calls.Go(func() {
@@ -427,11 +428,11 @@ func (t *term) askAll(ctx context.Context, brokers []int32, q question, timeout 
 		})
 	}
 	calls.Wait()
-	answers := map[int32]answer{}
+	responses := map[int32]stepResponse{}
 	for i, id := range brokers {
 		if errs[i] == nil {
-			answers[id] = results[i]
+			responses[id] = results[i]
 		}
 	}
-	return answers, errors.Join(errs...)
+	return responses, errors.Join(errs...)
 }

@@ -76,13 +76,13 @@ func TestOnlyTheHoldKeepsAnEffectOutOfAPointWithoutItsCause(t *testing.T) {
 			}
 			// This is holdAll without its check that the holds have overlapped.
 			name, brokers := pointName(1, 1), []int32{1, 2}
-			_, err := l.term.askAll(t.Context(), brokers, question{Step: stepHold, Point: name, HoldMs: 25}, time.Second)
+			_, err := l.term.askAll(t.Context(), brokers, stepRequest{Step: stepHold, Point: name, HoldMs: 25}, time.Second)
 			must(t, err)
-			if _, err = l.term.askAll(t.Context(), brokers, question{Step: stepRelease, Point: name}, time.Second); (err == nil) != holds {
+			if _, err = l.term.askAll(t.Context(), brokers, stepRequest{Step: stepRelease, Point: name}, time.Second); (err == nil) != holds {
 				t.Errorf("the release reported %v", err)
 			}
 			<-written
-			a := &assembly{name: name, records: true, answers: l.term.bundleAll(t.Context(), name, map[int32]answer{1: {}, 2: {}})}
+			a := &assembly{name: name, records: true, responses: l.term.bundleAll(t.Context(), name, map[int32]stepResponse{1: {}, 2: {}})}
 			a.metadata.KVs, a.metadata.Revision, err = l.store.Get(t.Context(), "")
 			must(t, err)
 			p, _, err := a.assemble()
@@ -167,10 +167,10 @@ func TestTheCutOfALeaderThatWasReplacedIsNotAccepted(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(1, "x")
 		l.lead(1, 2, 1) // broker 2 does not hear of it
-		if err := l.term.writePoint(t.Context()); !errors.Is(err, errUnsettled) {
+		if err := l.term.writePoint(t.Context()); !errors.Is(err, errPartitionChanged) {
 			t.Errorf("the first attempt ended with %v", err)
 		}
-		l.term.unsettled = unsettledTries
+		l.term.restarts = maxRestarts
 		if p := l.point(); len(p.Behind()) != 1 {
 			t.Errorf("behind are %q", p.Behind())
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/service"
 )
 
-// patientPoints is how many restore points in a row a coordinator may miss before another broker takes its place.
-const patientPoints = 3
+// maxMissedPoints is how many restore points in a row a coordinator may miss before another broker takes its place.
+const maxMissedPoints = 3
 
 // progressCall asks the coordinator whether its restore point is late only because of a backlog of bundles, or a take-over's verification.
 var progressCall = rpc.Define[struct{}, bool]("backupProgress")
@@ -28,10 +28,10 @@ func coordinatorOf(img *metadata.Image) int32 {
 // standBy makes this broker the coordinator if the coordinator writes no restore point although this broker can use the bucket. The
 // coordinator may lack its mount, its credentials or remote.storage.url.
 func (s *Service) standBy(ctx context.Context) {
-	patience := patientPoints * min(max(s.o.Config.Duration("remote.backup.interval.ms"), bundleTimeout), 365*24*time.Hour)
+	timeout := maxMissedPoints * min(max(s.o.Config.Duration("remote.backup.interval.ms"), bundleTimeout), 365*24*time.Hour)
 	for {
 		before := s.o.Cluster.Image()
-		if backoff.Sleep(ctx, patience) != nil {
+		if backoff.Sleep(ctx, timeout) != nil {
 			return
 		}
 		if err := s.replaceCoordinator(ctx, before); err != nil && ctx.Err() == nil {

@@ -4,7 +4,8 @@
 //	<cluster id>/points/<number>-<random>                  the metadata, and where each log ended (point.go)
 //	<cluster id>/bundles/<number>-<random>/<broker>-<n>    the newest batches of many partitions (bundle.go)
 //
-// A restore point has a cut for each partition: its high watermark at one moment. The records below the cut are in two places.
+// A restore point has a [Cut] for each partition: the range of offsets to restore, which ends at the partition's high watermark
+// at one moment. The records below the cut are in two places.
 // Package tier has copied the older ones to objects, which the partition's tier key in the restore point's metadata names. The
 // others are in bundles. A broker writes its bundles once for each restore point, so quiet partitions cost no requests of their own.
 //
@@ -25,7 +26,7 @@
 // like a power cut, so groups, transactions and schemas recover with no code of their own.
 //
 // undelete.go restores one topic in a running cluster. cleanup.go has the only code that deletes from the bucket, and
-// garbage.go decides what, by the keep time of keep.go. survey.go accounts for all bytes, and verify.go finds the objects that the bucket
+// garbage.go decides what, by the keep time of keep.go. bucket_listing.go accounts for all bytes, and verify.go finds the objects that the bucket
 // has lost. tiered_since.go completes metadata that is restored from a file, and shortfall.go finds the records that such a restore or a
 // take-over gives up. pause.go stops all changes of the bucket while an operator moves it.
 package backup

@@ -12,8 +12,8 @@ import (
 // Only the metadata has the log start and the folder of a tiered partition. If the metadata is lost, the logs that survive cannot tell
 // either. So a restore point follows at once when a request has changed one of them.
 
-// undeletePatience is how long the undelete of a tiered topic waits for its restore point.
-const undeletePatience = 10 * time.Second
+// undeleteTimeout is how long the undelete of a tiered topic waits for its restore point.
+const undeleteTimeout = 10 * time.Second
 
 // watchDeletions begins a restore point after DeleteRecords on a tiered partition, at most once in each interval.
 func (t *term) watchDeletions(ctx context.Context) {
@@ -43,7 +43,7 @@ func deletesTieredRecords(before, after *metadata.Image) bool {
 
 // noteUndeletedFolders writes the restore point after the undelete of a tiered topic. The topic is usable without it.
 func (s *Service) noteUndeletedFolders(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, undeletePatience)
+	ctx, cancel := context.WithTimeout(ctx, undeleteTimeout)
 	defer cancel()
 	if _, err := s.WritePoint(ctx, false); err != nil {
 		s.o.Log.Warn().Err(err).Msg("no restore point has the undeleted topic yet")

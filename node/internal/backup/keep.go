@@ -16,18 +16,18 @@ import (
 const keepSetting = "remote.storage.keep.ms"
 
 // keepCall asks for a broker's keep time. It is no part of stepPrepare, which fails while a broker waits for space in a full bucket.
-var keepCall = rpc.Define[struct{}, keepAnswer]("backupKeep")
+var keepCall = rpc.Define[struct{}, keepResponse]("backupKeep")
 
-type keepAnswer struct {
+type keepResponse struct {
 	// Ms is the default value, unless Set is true. It is 0 for a broker that has not responded.
 	Ms  int64 `json:"ms"`
 	Set bool  `json:"set,omitempty"`
-	// Ends is answer.Ends, so that a full bucket cannot keep the backup from ending.
+	// Ends is stepResponse.Ends, so that a full bucket cannot keep the backup from ending.
 	Ends bool `json:"ends,omitempty"`
 }
 
-func (s *Service) answerKeep(context.Context, struct{}) keepAnswer {
-	return keepAnswer{Ms: s.o.Config.Duration(keepSetting).Milliseconds(), Set: s.o.Config.IsSet(keepSetting), Ends: s.o.Config.EndsBackup()}
+func (s *Service) handleKeep(context.Context, struct{}) keepResponse {
+	return keepResponse{Ms: s.o.Config.Duration(keepSetting).Milliseconds(), Set: s.o.Config.IsSet(keepSetting), Ends: s.o.Config.EndsBackup()}
 }
 
 // keep returns the cluster's keep time, or this broker's if the cluster has none yet.
@@ -47,8 +47,8 @@ func (t *term) agreeOnKeep(ctx context.Context, presentMs int64) (keepMs int64) 
 			running[b.ID] = struct{}{}
 		}
 	}
-	answers, _ := keepCall.AskEach(ctx, t.o.Calls, running) // prepareAll reports the brokers that fail
-	for _, a := range answers {
+	responses, _ := keepCall.AskEach(ctx, t.o.Calls, running) // prepareAll reports the brokers that fail
+	for _, a := range responses {
 		if !a.Set {
 			a.Ms = cmp.Or(presentMs, a.Ms)
 		}
@@ -57,8 +57,8 @@ func (t *term) agreeOnKeep(ctx context.Context, presentMs int64) (keepMs int64) 
 	var others []int32
 	t.ends = map[int32]bool{}
 	for i, id := range slices.Sorted(maps.Keys(running)) {
-		t.ends[id] = answers[i].Ends
-		if answers[i].Ms != 0 && answers[i].Ms != keepMs {
+		t.ends[id] = responses[i].Ends
+		if responses[i].Ms != 0 && responses[i].Ms != keepMs {
 			others = append(others, id)
 		}
 	}

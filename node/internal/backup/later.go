@@ -9,26 +9,27 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-// laterCuts returns the highest offsets and rates that the later restore points, up to newest, know of this restore point's partitions. An
-// application knows a topic by its name, so all topics count that have had the name since, including the deleted ones.
+// laterRanges returns the highest offsets and rates that the later restore points, up to newest, know of this restore
+// point's partitions. An application knows a topic by its name, so all topics count that have had the name since, including
+// the deleted ones.
 //
-// The last restore point that has a topic knows most about it. laterCuts finds that restore point by bisection. All brokers read the same
-// restore points, and a damaged one is damaged for all, so all decide alike.
-func (p *Point) laterCuts(ctx context.Context, store remote.Store, newest string) (map[metadata.PartitionID]Cut, error) {
-	s := laterSearch{point: p, store: store, cuts: map[metadata.PartitionID]Cut{}}
+// The last restore point that has a topic knows most about it. laterRanges finds that restore point by bisection. All
+// brokers read the same restore points, and a damaged one is damaged for all, so all decide alike.
+func (p *Point) laterRanges(ctx context.Context, store remote.Store, newest string) (map[metadata.PartitionID]Cut, error) {
+	s := laterSearch{point: p, store: store, ranges: map[metadata.PartitionID]Cut{}}
 	if newest == p.Name {
-		return s.cuts, nil
+		return s.ranges, nil
 	}
 	listed, err := listPoints(ctx, store, p.image.ClusterID, numberOf(p.Name))
 	s.listed = slices.DeleteFunc(listed, func(l Listed) bool { return l.Name <= p.Name || l.Name > newest })
 	if err != nil || len(s.listed) == 0 {
-		return s.cuts, err
+		return s.ranges, err
 	}
 	last, err := s.read(ctx, len(s.listed)-1)
 	if err == nil {
 		err = s.between(ctx, s.sample(-1, p), last)
 	}
-	return s.cuts, err
+	return s.ranges, err
 }
 
 // noteSkippedOffsets raises Cut.Latest to the offsets at which the logs continue, if the cluster was restored from this restore point. A
@@ -42,7 +43,7 @@ func (p *Point) noteSkippedOffsets(ctx context.Context, bucket remote.Store, sto
 	if err != nil || restore.Source.Point != p.Name {
 		return err
 	}
-	later, err := p.laterCuts(ctx, bucket, restore.Source.Newest)
+	later, err := p.laterRanges(ctx, bucket, restore.Source.Newest)
 	for i, c := range p.Cuts {
 		p.Cuts[i].Latest = skipTo(c, later[c.PartitionID], restore.Source.ElapsedMs)
 	}
@@ -53,7 +54,7 @@ type laterSearch struct {
 	point  *Point
 	store  remote.Store
 	listed []Listed
-	cuts   map[metadata.PartitionID]Cut
+	ranges map[metadata.PartitionID]Cut
 }
 
 // laterSample has the ids that the restored topics' names have in one restore point. ids is nil if the restore point is damaged.
@@ -85,7 +86,7 @@ func (s *laterSearch) read(ctx context.Context, index int) (laterSample, error) 
 	for _, c := range p.Cuts {
 		if t := s.point.image.Topic(p.image.TopicByID(c.Topic).Name); t != nil {
 			id := metadata.PartitionID{Topic: t.ID, Partition: c.Partition}
-			s.cuts[id] = Cut{Latest: max(s.cuts[id].Latest, c.Latest, c.End), Rate: max(s.cuts[id].Rate, c.Rate)}
+			s.ranges[id] = Cut{Latest: max(s.ranges[id].Latest, c.Latest, c.End), Rate: max(s.ranges[id].Rate, c.Rate)}
 		}
 	}
 	return s.sample(index, p), nil

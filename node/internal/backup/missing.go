@@ -42,9 +42,9 @@ func (r *reading) lose(l lostRange) bool {
 	l.from, l.to = max(l.from, r.from), min(l.to, r.End)
 	switch last := len(r.losses) - 1; {
 	case l.from >= l.to:
-	case r.surveys && last >= 0 && l.why != nil && r.losses[last].why == l.why && r.losses[last].to == l.from: //nolint:errorlint // one failed request
+	case r.listsLosses && last >= 0 && l.why != nil && r.losses[last].why == l.why && r.losses[last].to == l.from: //nolint:errorlint // one failed request
 		r.losses[last].to = l.to
-	case r.surveys:
+	case r.listsLosses:
 		r.losses = append(r.losses, l)
 	case r.damage == nil && !slices.ContainsFunc(r.missing, func(m metadata.MissingOffsets) bool { return m.From <= l.from && l.to <= m.To }):
 		r.damage = l
@@ -52,10 +52,10 @@ func (r *reading) lose(l lostRange) bool {
 	return r.damage == nil
 }
 
-// survey finds the losses of some readings, and describes each in a line.
-func (p *Point) survey(ctx context.Context, store remote.Store, budget readBudget, readings []*reading) (missing []metadata.MissingOffsets, lines []string, _ error) {
+// findLosses finds the offsets that some readings lack, and describes each loss in a line.
+func (p *Point) findLosses(ctx context.Context, store remote.Store, budget readBudget, readings []*reading) (missing []metadata.MissingOffsets, lines []string, _ error) {
 	for _, r := range readings {
-		r.surveys, r.take = true, func([]byte) error { return nil }
+		r.listsLosses, r.take = true, func([]byte) error { return nil }
 	}
 	err := p.readRecords(ctx, store, budget, readings, func(*reading) error { return nil })
 	for _, r := range readings {
@@ -72,16 +72,16 @@ func (p *Point) survey(ctx context.Context, store remote.Store, budget readBudge
 	return missing, lines, err
 }
 
-// findMissing finds the losses of some cuts, including those of the tiered records that stay in the bucket. It reads the bundles and the
-// footers of all objects, and with records also their records.
-func (p *Point) findMissing(ctx context.Context, store remote.Store, budget readBudget, cuts []Cut, records bool) ([]metadata.MissingOffsets, []string, error) {
+// findMissing finds the losses of some ranges, including those of the tiered records that stay in the bucket. It reads the
+// bundles and the footers of all objects, and with records also their records.
+func (p *Point) findMissing(ctx context.Context, store remote.Store, budget readBudget, ranges []Cut, records bool) ([]metadata.MissingOffsets, []string, error) {
 	var readings []*reading
-	for _, c := range cuts {
+	for _, c := range ranges {
 		r := p.newReading(c, nil)
 		r.from, r.footersOnly = p.firstOffset(c), !records
 		readings = append(readings, r)
 	}
-	return p.survey(ctx, store, budget, readings)
+	return p.findLosses(ctx, store, budget, readings)
 }
 
 // SkipMissing lets the restore go on without the records that the bucket has lost of some topics. The name "*" stands for all topics.
@@ -92,10 +92,10 @@ func (c *Chosen) SkipMissing(ctx context.Context, store remote.Store, topics []s
 			return nil, fmt.Errorf("the restore point of %s has no topic %q", formatTime(c.Time), name)
 		}
 	}
-	cuts := slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
-		return !slices.Contains(topics, "*") && !slices.Contains(topics, c.image.TopicByID(cut.Topic).Name)
+	ranges := slices.DeleteFunc(slices.Clone(c.Cuts), func(restoreRange Cut) bool {
+		return !slices.Contains(topics, "*") && !slices.Contains(topics, c.image.TopicByID(restoreRange.Topic).Name)
 	})
-	c.missing, lines, err = c.findMissing(ctx, forCommand(store), fullReadBudget, cuts, true)
+	c.missing, lines, err = c.findMissing(ctx, forCommand(store), fullReadBudget, ranges, true)
 	return lines, err
 }
 

@@ -144,7 +144,7 @@ func TestARestoreGoesBackOnlyForAPartitionThatWasBeingWritten(t *testing.T) {
 			l.lead(1, metadata.NoLeader, 1)
 			l.apply()
 			l.produce(0, "a", "b")
-			l.term.unsettled = unsettledTries
+			l.term.restarts = maxRestarts
 			newest := l.point()
 			want, other, line := newest, complete, "has no partition behind, but up to 2 fewer records; --point "
 			if busy {

@@ -75,7 +75,7 @@ func completed(s metadata.BackupState, p *Point) metadata.BackupState {
 
 // newestComplete returns BackupState.Complete for a cluster whose newest restore point this is.
 func (p *Point) newestComplete() string {
-	if len(p.cutsBehind()) == 0 {
+	if len(p.rangesBehind()) == 0 {
 		return p.Name
 	}
 	if before := p.image.Backup(); before.Records == p.Records {

@@ -30,10 +30,10 @@ func whyReadOnly(s metadata.BackupState) error {
 	return nil
 }
 
-var pauseCall = rpc.Define[pauseQuestion, struct{}]("bucketPause")
+var pauseCall = rpc.Define[pauseRequest, struct{}]("bucketPause")
 
-// pauseQuestion asks a broker for confirmation. Its zero value only asks whether the broker's release knows pauses.
-type pauseQuestion struct {
+// pauseRequest asks a broker for confirmation. Its zero value only asks whether the broker's release knows pauses.
+type pauseRequest struct {
 	// Revision is that of a state which the broker must know.
 	Revision int64 `json:"revision,omitempty"`
 	// Probe, unless it is 0, is the number of an object that the broker must find in its bucket.
@@ -44,7 +44,7 @@ func (s *Service) probeName(number uint32) string {
 	return fmt.Sprint(s.o.Cluster.Image().ClusterID, "/probe-", number)
 }
 
-func (s *Service) answerPause(ctx context.Context, q pauseQuestion) (struct{}, error) {
+func (s *Service) handlePause(ctx context.Context, q pauseRequest) (struct{}, error) {
 	err := s.o.Cluster.Await(ctx, func(img *metadata.Image) bool { return img.Backup().Revision >= q.Revision })
 	if err != nil || q.Probe == 0 {
 		return struct{}{}, err
@@ -56,16 +56,16 @@ func (s *Service) answerPause(ctx context.Context, q pauseQuestion) (struct{}, e
 }
 
 // confirm asks all brokers that can lead partitions.
-func (s *Service) confirm(ctx context.Context, q pauseQuestion) error {
+func (s *Service) confirm(ctx context.Context, q pauseRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	questions := map[int32]pauseQuestion{}
+	requests := map[int32]pauseRequest{}
 	for _, b := range s.o.Cluster.Image().Brokers() {
 		if !b.Fenced {
-			questions[b.ID] = q
+			requests[b.ID] = q
 		}
 	}
-	_, err := pauseCall.AskEach(ctx, s.o.Calls, questions)
+	_, err := pauseCall.AskEach(ctx, s.o.Calls, requests)
 	if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.5)
 		return fmt.Errorf("a broker has no remote.storage.url, or runs a version before 0.6: %w", err)
 	}
@@ -90,7 +90,7 @@ func (s *Service) setPaused(ctx context.Context, paused bool) error {
 	s.o.Log.Info().Bool("paused", paused).Msg("an operator has paused or resumed the writes to the bucket")
 	state, err := readState(ctx, s.o.Metadata)
 	if err == nil {
-		err = s.confirm(ctx, pauseQuestion{Revision: state.Revision})
+		err = s.confirm(ctx, pauseRequest{Revision: state.Revision})
 	}
 	if err != nil {
 		return fmt.Errorf("the change is stored, but not all brokers have confirmed it, so repeat the command: %w", err)
@@ -100,7 +100,7 @@ func (s *Service) setPaused(ctx context.Context, paused bool) error {
 
 // Pause stops all uploads to the bucket and all deletions from it, also across restarts.
 func (s *Service) Pause(ctx context.Context) error {
-	if err := s.confirm(ctx, pauseQuestion{}); err != nil {
+	if err := s.confirm(ctx, pauseRequest{}); err != nil {
 		return err
 	}
 	return s.setPaused(ctx, true)
@@ -151,7 +151,7 @@ func (s *Service) findAllObjects(ctx context.Context) error {
 
 // checkSameBucket has all brokers look for a new object. Their URLs prove nothing, because endpoints and mounts may differ between machines.
 func (s *Service) checkSameBucket(ctx context.Context) error {
-	q := pauseQuestion{Probe: rand.Uint32() | 1}
+	q := pauseRequest{Probe: rand.Uint32() | 1}
 	if err := putChecked(ctx, s.o.Bucket, s.probeName(q.Probe), []byte("\n")); err != nil {
 		return err
 	}

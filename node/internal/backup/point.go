@@ -135,8 +135,8 @@ func (p *Point) taken() time.Time { return time.UnixMilli(p.TakenMs) }
 // Behind describes the partitions that the restore point has in an older state than the others.
 func (p *Point) Behind() []string { return p.behind(p.Cuts) }
 
-func (p *Point) behind(cuts []Cut) (lines []string) {
-	for _, c := range cuts {
+func (p *Point) behind(ranges []Cut) (lines []string) {
+	for _, c := range ranges {
 		if c.Behind != "" {
 			lines = append(lines, fmt.Sprintf("%s ends at offset %d: %s", p.partitionName(c.PartitionID), c.End, c.Behind))
 		}
@@ -163,12 +163,12 @@ func (p *Point) floor() int64 {
 	return floor
 }
 
-func (p *Point) cutsByID() map[metadata.PartitionID]Cut {
-	cuts := make(map[metadata.PartitionID]Cut, len(p.Cuts))
+func (p *Point) rangesByID() map[metadata.PartitionID]Cut {
+	ranges := make(map[metadata.PartitionID]Cut, len(p.Cuts))
 	for _, c := range p.Cuts {
-		cuts[c.PartitionID] = c
+		ranges[c.PartitionID] = c
 	}
-	return cuts
+	return ranges
 }
 
 // validate checks what the readers rely on, and parses the metadata.
@@ -185,7 +185,7 @@ func (p *Point) validate() (err error) {
 			return fmt.Errorf("the cut of partition %d of the topic with the id %s is invalid", c.Partition, metadata.FormatID(c.Topic))
 		}
 	}
-	if len(p.cutsByID()) < len(p.Cuts) {
+	if len(p.rangesByID()) < len(p.Cuts) {
 		return errors.New("a partition has two cuts")
 	}
 	for _, b := range p.Bundles {

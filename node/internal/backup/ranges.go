@@ -16,8 +16,8 @@ type objectChunks struct {
 	chunks []object.Chunk
 }
 
-// cutRange returns the chunks that the next request loads, and their size. It removes these chunks from o.
-func (o *objectChunks) cutRange(enough int64) (first objectChunks, size int64) {
+// takeNextRange returns the chunks that the next request loads, and their size. It removes these chunks from o.
+func (o *objectChunks) takeNextRange(enough int64) (first objectChunks, size int64) {
 	n := 0
 	for ; n < len(o.chunks) && size < enough; n++ {
 		size += int64(o.chunks[n].Bytes)
@@ -46,7 +46,7 @@ func readChunks(ctx context.Context, store object.Getter, limits rangeLimits, ob
 			return cmp.Or(loads.Finish(), listErr)
 		}
 		for len(rest.chunks) > 0 {
-			next, size := rest.cutRange(limits.bytes)
+			next, size := rest.takeNextRange(limits.bytes)
 			weight := max(min(size, limits.bytes), limits.bytes*rangesAhead/footersAhead) // as many small objects as footers
 			err := loads.Start(weight, func(ctx context.Context) loadedRange {
 				data, err := store.Get(ctx, next.name, next.chunks[0].Position, size)

@@ -32,9 +32,10 @@ type reading struct {
 	// missing are the offsets that may be lost, the lowest first. aborted are the aborted transactions that are open where those begin.
 	missing []metadata.MissingOffsets
 	aborted []object.Aborted
-	// A reading that surveys never gives up, and lists its losses. With footersOnly, it downloads no records of objects.
-	surveys, footersOnly bool
-	losses               []lostRange
+	// With listsLosses, a reading never gives up, and lists its losses. With footersOnly, it downloads no records of
+	// objects.
+	listsLosses, footersOnly bool
+	losses                   []lostRange
 }
 
 func (p *Point) newReading(c Cut, take func([]byte) error) *reading {
@@ -123,18 +124,18 @@ func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead *
 				return
 			}
 			footer, err := item.footer, item.err
-			goesOn := r.lose(lostRange{from: listed, to: item.Start, why: errNoObject})
+			continues := r.lose(lostRange{from: listed, to: item.Start, why: errNoObject})
 			switch {
 			case isDamage(err):
-				goesOn = r.lose(lostRange{from: item.Start, to: item.End, why: err})
+				continues = r.lose(lostRange{from: item.Start, to: item.End, why: err})
 			case err != nil:
 				yield(objectChunks{}, err)
 				return
-			case goesOn && !r.footersOnly:
+			case continues && !r.footersOnly:
 				r.noteAborted(footer)
-				goesOn = yield(objectChunks{chain.Folder + item.Name.String(), footer.ChunksOf(item.Item, listed)}, nil)
+				continues = yield(objectChunks{chain.Folder + item.Name.String(), footer.ChunksOf(item.Item, listed)}, nil)
 			}
-			if listed = item.End; !goesOn {
+			if listed = item.End; !continues {
 				return
 			}
 		}

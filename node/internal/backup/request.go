@@ -14,8 +14,8 @@ import (
 const (
 	// requestPoll is how often a broker that waits for a restore point asks the coordinator whether the attempt has failed.
 	requestPoll = 250 * time.Millisecond
-	// stopPatience is how long a broker that stops waits for its restore point.
-	stopPatience = 3 * time.Second
+	// stopTimeout is how long a broker that stops waits for its restore point.
+	stopTimeout = 3 * time.Second
 )
 
 var requestCall = rpc.Define[pointRequest, struct{}]("restorePoint")
@@ -30,7 +30,7 @@ type pointRequest struct {
 	Verify bool `json:"verify,omitempty"`
 }
 
-func (s *Service) answerRequest(_ context.Context, req pointRequest) (struct{}, error) {
+func (s *Service) handlePointRequest(_ context.Context, req pointRequest) (struct{}, error) {
 	if req.First {
 		s.failure.Store(nil)
 	}
@@ -110,7 +110,7 @@ func (s *Service) BeforeStop(ctx context.Context) {
 	if img.BucketReadOnly() || !img.Backup().Records {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, stopPatience)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	if _, err := s.WritePoint(ctx, false); err != nil {
 		s.o.Log.Warn().Err(err).Msg("stopping without a new restore point")

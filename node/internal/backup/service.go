@@ -97,16 +97,16 @@ func New(o Options) *Service {
 		o: o, jobs: make(chan *bundleJob, 1), builds: make(chan *buildJob), building: map[metadata.ID]*buildJob{},
 		pointNow: make(chan struct{}, 1), verifyNow: make(chan struct{}, 1),
 	}
-	requestCall.Handle(o.Calls, s.answerRequest)
-	pauseCall.Handle(o.Calls, s.answerPause)
-	stepCall.Handle(o.Calls, s.answer)
-	keepCall.Handle(o.Calls, rpc.Infallible(s.answerKeep))
-	logEndsCall.Handle(o.Calls, rpc.Infallible(s.answerLogEnds))
+	requestCall.Handle(o.Calls, s.handlePointRequest)
+	pauseCall.Handle(o.Calls, s.handlePause)
+	stepCall.Handle(o.Calls, s.handleStep)
+	keepCall.Handle(o.Calls, rpc.Infallible(s.handleKeep))
+	logEndsCall.Handle(o.Calls, rpc.Infallible(s.handleLogEnds))
 	progressCall.Handle(o.Calls, rpc.Infallible(func(context.Context, struct{}) bool { return s.awaitsProgress.Load() }))
-	installedCall.Handle(o.Calls, s.answerInstalled)
-	cancelBuildCall.Handle(o.Calls, rpc.Infallible(s.answerCancel))
-	undeleteCall.Handle(o.Calls, s.answerBuild)
-	undeleteSkippingCall.Handle(o.Calls, s.answerBuild)
+	installedCall.Handle(o.Calls, s.handleInstalled)
+	cancelBuildCall.Handle(o.Calls, rpc.Infallible(s.handleCancel))
+	undeleteCall.Handle(o.Calls, s.handleBuild)
+	undeleteSkippingCall.Handle(o.Calls, s.handleBuild)
 	return s
 }
 
@@ -153,7 +153,7 @@ func (s *Service) Bundled() (bytes int64, isComplete bool) {
 	return s.bundled.bytes.Load(), s.bundled.isComplete.Load()
 }
 
-var stepCall = rpc.DefineAs[question, answer](rpc.WrappedResult, "backup")
+var stepCall = rpc.DefineAs[stepRequest, stepResponse](rpc.WrappedResult, "backup")
 
 // The steps of a restore point in which the coordinator calls the brokers.
 const (
@@ -163,7 +163,7 @@ const (
 	stepBundle  = "bundle"
 )
 
-type question struct {
+type stepRequest struct {
 	Step  string `json:"step"`
 	Point string `json:"point"`
 	// HoldMs limits the hold.
@@ -177,7 +177,7 @@ type question struct {
 	Spans bool `json:"spans,omitempty"`
 }
 
-type answer struct {
+type stepResponse struct {
 	// Records says that the broker has remote.backup.enable=true, and Ends that it has remote.backup.enable=false.
 	Records bool `json:"records,omitempty"`
 	Ends    bool `json:"ends,omitempty"`
@@ -194,7 +194,7 @@ type answer struct {
 }
 
 type bundleJob struct {
-	question
+	stepRequest
 	hold *replication.Hold
 	// previous reads the restore point Previous once. inherited has its bundles if a chain continues one of its cuts.
 	previous  func() previousPoint
@@ -205,7 +205,7 @@ type bundleJob struct {
 	progress atomic.Int64
 	// result and err are set before done is closed.
 	done   chan struct{}
-	result answer
+	result stepResponse
 	err    error
 }
 
@@ -217,13 +217,13 @@ var (
 	errNotHeld = errors.New("the hold of the high watermarks has ended")
 )
 
-func (s *Service) answer(ctx context.Context, q question) (answer, error) {
+func (s *Service) handleStep(ctx context.Context, q stepRequest) (stepResponse, error) {
 	job, err := s.step(q)
 	if job == nil && q.Step != stepPrepare {
-		return answer{}, err
+		return stepResponse{}, err
 	}
 	if job == nil {
-		return answer{
+		return stepResponse{
 			Records: s.o.Config.Bool("remote.backup.enable"), Ends: s.o.Config.EndsBackup(), Spans: true, Stored: s.stored.Load() + s.o.Copied(),
 		}, err
 	}
@@ -235,16 +235,16 @@ func (s *Service) answer(ctx context.Context, q question) (answer, error) {
 	case <-poll.C:
 		// Only the cleanup frees space, and the cleanup follows the end of the coordinator's attempt.
 		if failure := job.failure.Load(); failure != nil && errors.Is(*failure, remote.ErrFull) {
-			return answer{}, *failure
+			return stepResponse{}, *failure
 		}
-		return answer{Pending: true, Progress: job.progress.Load()}, nil
+		return stepResponse{Pending: true, Progress: job.progress.Load()}, nil
 	case <-ctx.Done():
-		return answer{}, ctx.Err()
+		return stepResponse{}, ctx.Err()
 	}
 }
 
 // step does what needs no waiting, and returns the job of stepBundle.
-func (s *Service) step(q question) (*bundleJob, error) {
+func (s *Service) step(q stepRequest) (*bundleJob, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -263,7 +263,7 @@ func (s *Service) step(q question) (*bundleJob, error) {
 	case s.heldFor != q.Point, q.Step == stepRelease && !s.hold.Release():
 		return nil, errNotHeld
 	case q.Step == stepBundle:
-		s.job = &bundleJob{question: q, hold: s.hold, done: make(chan struct{})}
+		s.job = &bundleJob{stepRequest: q, hold: s.hold, done: make(chan struct{})}
 		s.hold, s.heldFor = nil, ""
 		s.jobs <- s.job // the channel has room, because the previous job is done
 		return s.job, nil

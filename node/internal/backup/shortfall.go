@@ -148,9 +148,9 @@ func (s *Service) warnOfShorterLogs(previous, p *Point) {
 	if previous == nil || !previous.Records || !p.Records {
 		return
 	}
-	cuts := p.cutsByID()
+	ranges := p.rangesByID()
 	lost := previous.shortfallOf(func(metadata.ID) bool { return true }, func(c Cut) int64 {
-		if now, found := cuts[c.PartitionID]; found && now.Behind == "" && !disablesCopy(p.image.TopicByID(c.Topic)) {
+		if now, found := ranges[c.PartitionID]; found && now.Behind == "" && !disablesCopy(p.image.TopicByID(c.Topic)) {
 			return now.End
 		}
 		return c.End // the topic was deleted, or the cut is not at the log end
@@ -179,7 +179,7 @@ func (s *Service) checkTakeOver(ctx context.Context, newBucket bool) (warnings [
 	if p == nil || p.Name == state.Newest || slices.Contains(state.Noted, p.Name) {
 		return warnings, err
 	}
-	ends := s.highestLogEnds(ctx, img, logEndsQuestion{})
+	ends := s.highestLogEnds(ctx, img, logEndsRequest{})
 	lacks := p.shortfallOf(func(id metadata.ID) bool { return img.TopicByID(id) != nil }, func(c Cut) int64 {
 		return p.endIn(img, c, ends[c.PartitionID])
 	})

@@ -40,7 +40,7 @@ func guessOffsets(rate, elapsedMs int64) int64 {
 
 // skipped returns the offsets that a log skips, from its cut on. Mirror topics and the topics for which ours is true skip none.
 func (r *Restorer) skipped(l *storage.Log, ours func(topic string) bool) (_ metadata.Gap, skips bool) {
-	c, found := r.cuts[idOf(l)]
+	c, found := r.ranges[idOf(l)]
 	t := r.point.image.TopicByID(c.Topic)
 	if !found || ours(t.Name) || r.point.image.IsShadow(t) {
 		return metadata.Gap{}, false
@@ -62,7 +62,7 @@ func (r *Restorer) CompareWithPoint(ctx context.Context, reports []metadata.Repo
 		each = append(each, &reports[i])
 	}
 	return inParallel(ctx, each, func(ctx context.Context, report *metadata.ReportedLog) error {
-		c, found := r.cuts[report.PartitionID]
+		c, found := r.ranges[report.PartitionID]
 		l := r.o.Logs.Log(storage.TopicPartition{Topic: report.Name, Partition: report.Partition})
 		if report.LaterTopic = l != nil && r.isOfLaterTopic(l); !found || l == nil {
 			return nil

@@ -91,7 +91,7 @@ func (r *Restorer) dropEarlierTopics(ctx context.Context, topics map[metadata.ID
 func (r *Restorer) incompleteLogs(missing map[metadata.PartitionID][]metadata.MissingOffsets) map[*storage.Log]bool {
 	incomplete := map[*storage.Log]bool{}
 	for _, l := range r.o.Logs.Logs() {
-		if c, found := r.cuts[idOf(l)]; found && (r.lacksRecords(l, c) || r.wasBuiltWithout(l, c, missing[c.PartitionID])) {
+		if c, found := r.ranges[idOf(l)]; found && (r.lacksRecords(l, c) || r.wasBuiltWithout(l, c, missing[c.PartitionID])) {
 			incomplete[l] = true
 		}
 	}
@@ -209,7 +209,7 @@ func (r *Restorer) setAside(incomplete map[*storage.Log]bool) error {
 func (r *Restorer) raiseLogStarts() error {
 	raised := false
 	for _, l := range r.o.Logs.Logs() {
-		c, found := r.cuts[idOf(l)]
+		c, found := r.ranges[idOf(l)]
 		if !found || c.Start == c.End && c.Behind != "" { // such a cut may be from a time when the topic was left out
 			continue
 		}
@@ -235,7 +235,7 @@ func (r *Restorer) raiseLogStarts() error {
 func (r *Restorer) warnOfLaterLogs() {
 	var later []string
 	for _, l := range r.o.Logs.Logs() {
-		c, found := r.cuts[idOf(l)]
+		c, found := r.ranges[idOf(l)]
 		if found && (l.LogEndOffset() > c.End || l.LogStartOffset() > r.point.newReading(c, nil).Start) {
 			later = append(later, l.TopicPartition().String())
 		}

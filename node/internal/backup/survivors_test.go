@@ -131,7 +131,7 @@ func TestTheEmptyCutOfATopicThatWasLeftOutDeletesNoRecords(t *testing.T) {
 		_, logs := l.survivor(2, 0, 2)
 		l.lead(0, metadata.NoLeader, 1)
 		l.apply()
-		l.term.unsettled = unsettledTries
+		l.term.restarts = maxRestarts
 		must(t, l.restorer(l.point(), logs).BuildLogs(t.Context()))
 		if got := describe(t, logs); got != "ab|" {
 			t.Errorf("the logs have %q", got)

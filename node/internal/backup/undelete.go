@@ -107,7 +107,7 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		u.Gaps = append(u.Gaps, g)
 	}
 	order.ForgetProducers = s.allUpgraded(ctx)
-	commits, all, err := p.findCommits(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), old)
+	commits, all, err := p.findCommits(ctx, &retryingStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), old)
 	if err != nil {
 		return nil, err
 	}
@@ -138,15 +138,15 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 // findMissing returns the offsets that an undelete gives up. Without SkipMissing, the builds find the losses among the records that they
 // download, so findMissing only makes sure that the objects of the tiered partitions exist.
 func (s *Service) findMissing(ctx context.Context, p *Point, req UndeleteRequest) ([]metadata.MissingOffsets, []string, error) {
-	var cuts []Cut
-	for _, c := range p.cutsOf(req.Topic) {
+	var ranges []Cut
+	for _, c := range p.rangesOf(req.Topic) {
 		if key := p.image.Tier(c.Topic, c.Partition); req.SkipMissing {
-			cuts = append(cuts, c)
+			ranges = append(ranges, c)
 		} else if key.IsTiered() {
-			cuts = append(cuts, Cut{PartitionID: c.PartitionID, End: key.End})
+			ranges = append(ranges, Cut{PartitionID: c.PartitionID, End: key.End})
 		}
 	}
-	missing, lines, err := p.findMissing(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), cuts, req.SkipMissing)
+	missing, lines, err := p.findMissing(ctx, &retryingStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), ranges, req.SkipMissing)
 	if err == nil && len(lines) > 0 && !req.SkipMissing {
 		err = fmt.Errorf("the bucket has lost records: %s; --skip-missing brings back the intact records", lines[0])
 	}
@@ -174,7 +174,7 @@ func (s *Service) createUndeleted(ctx context.Context, p *Point, u metadata.Unde
 // checkPointKept is for a topic that goes on using objects of its restore point. A cleanup may have missed the undelete, because the
 // brokers that build were fenced for a time. A cleanup deletes the restore point before its objects.
 func (s *Service) checkPointKept(ctx context.Context, p *Point) error {
-	_, err := remote.Stat(ctx, &patientStore{Store: s.o.Bucket, log: s.o.Log}, pointsFolder(p.image.ClusterID)+p.Name)
+	_, err := remote.Stat(ctx, &retryingStore{Store: s.o.Bucket, log: s.o.Log}, pointsFolder(p.image.ClusterID)+p.Name)
 	if errors.Is(err, remote.ErrNotFound) {
 		return fmt.Errorf("the restore point of %s has expired during the undelete", formatTime(p.taken()))
 	}
@@ -187,9 +187,9 @@ func orderBuilds(p *Point, old *metadata.Topic, u *metadata.Undeletion, lives []
 		Point: p.Name, Deleted: old.ID, Topic: u.Topic, LeaderEpoch: u.LeaderEpoch - 1,
 		NowMs: now.UnixMilli(), ElapsedMs: max(now.UnixMilli()-p.TakenMs, 0), SkipTo: map[int32]int64{},
 	}
-	for _, c := range p.cutsOf(old.Name) {
+	for _, c := range p.rangesOf(old.Name) {
 		for _, l := range lives {
-			if to := skipTo(c, l.cuts[c.Partition], max(now.Sub(l.taken).Milliseconds(), 0)); l.point > p.Name && to > order.skipTo(c) {
+			if to := skipTo(c, l.ranges[c.Partition], max(now.Sub(l.taken).Milliseconds(), 0)); l.point > p.Name && to > order.skipTo(c) {
 				order.SkipTo[c.Partition] = to
 			}
 		}
@@ -208,10 +208,10 @@ func orderBuilds(p *Point, old *metadata.Topic, u *metadata.Undeletion, lives []
 
 // describeUndelete returns the result of an undelete that succeeds.
 func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives []*sighting) (*Undeleted, error) {
-	old, cuts := p.image.Topic(req.Topic), p.cutsOf(req.Topic)
+	old, ranges := p.image.Topic(req.Topic), p.rangesOf(req.Topic)
 	done := &Undeleted{
-		Topic: cmp.Or(req.As, req.Topic), Partitions: len(old.Partitions), Records: p.countRecords(cuts, nil),
-		Point: p.Name, Time: p.taken(), Behind: p.behind(cuts), PassedOver: passedOver(img, p, old, lives),
+		Topic: cmp.Or(req.As, req.Topic), Partitions: len(old.Partitions), Records: p.countRecords(ranges, nil),
+		Point: p.Name, Time: p.taken(), Behind: p.behind(ranges), PassedOver: passedOver(img, p, old, lives),
 	}
 	done.OtherACLs = !maps.Equal(aclsOf(p.image, old.Name), aclsOf(img, done.Topic))
 	if slices.Contains(p.LeftOut(), old.Name) {
@@ -222,7 +222,7 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 		done.Missing = []string{leftOut}
 	} else if !p.Records {
 		var lacking int64
-		for _, c := range cuts {
+		for _, c := range ranges {
 			lacking += max(c.Latest-c.End, 0)
 		}
 		done.Missing = []string{"remote.backup.enable was not set, so the restore point lacks the records that were not tiered yet"}
@@ -250,7 +250,7 @@ func replicationFactor(t *metadata.Topic) int {
 
 // planUndeletion places the new topic. A backed-up topic is downloaded and copied anew, and a tiered one takes over the folder.
 func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name string) (u metadata.Undeletion, _ error) {
-	if len(p.cutsOf(old.Name)) < len(old.Partitions) {
+	if len(p.rangesOf(old.Name)) < len(old.Partitions) {
 		return u, fmt.Errorf("the restore point lacks the records of %s, because remote.backup.enable was not set", old.Name)
 	}
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
@@ -308,13 +308,13 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 func (s *Service) allUpgraded(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	questions := map[int32]buildQuestion{}
+	requests := map[int32]buildRequest{}
 	for _, b := range s.o.Cluster.Image().Brokers() {
 		if b.Active() {
-			questions[b.ID] = buildQuestion{DoneBelow: 1} // begins no build
+			requests[b.ID] = buildRequest{DoneBelow: 1} // begins no build
 		}
 	}
-	_, err := undeleteSkippingCall.AskEach(ctx, s.o.Calls, questions)
+	_, err := undeleteSkippingCall.AskEach(ctx, s.o.Calls, requests)
 	return !errors.Is(err, rpc.ErrUnknownCall)
 }
 
@@ -322,11 +322,11 @@ func (s *Service) allUpgraded(ctx context.Context) bool {
 // because a broker discards logs that nobody asks about.
 func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]int64, error) {
 	for {
-		img, epochs, orders := s.o.Cluster.Image(), map[int32]int64{}, map[int32]buildQuestion{}
+		img, epochs, orders := s.o.Cluster.Image(), map[int32]int64{}, map[int32]buildRequest{}
 		for _, a := range order.Topic.Assignment {
 			for _, id := range a.Replicas {
 				if b := img.Broker(id); b != nil && b.Active() {
-					epochs[id], orders[id] = b.Epoch, buildQuestion{buildOrder: order}
+					epochs[id], orders[id] = b.Epoch, buildRequest{buildOrder: order}
 				}
 			}
 		}
@@ -353,12 +353,12 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 // does not wait for such a broker, which copies the logs later.
 func isStalledSpare(img *metadata.Image, broker int32, t metadata.NewTopic, builders map[int32]int64) bool {
 	stalled := func(id int32) bool { return img.Broker(id) != nil && img.Broker(id).Degradation() == metadata.Stalled }
-	sound := func(id int32) bool {
+	healthy := func(id int32) bool {
 		_, builds := builders[id]
 		return builds && !stalled(id)
 	}
 	return stalled(broker) && !slices.ContainsFunc(t.Assignment, func(a metadata.PartitionAssignment) bool {
-		return slices.Contains(a.Replicas, broker) && !slices.ContainsFunc(a.Replicas, sound)
+		return slices.Contains(a.Replicas, broker) && !slices.ContainsFunc(a.Replicas, healthy)
 	})
 }
 
@@ -366,13 +366,13 @@ func isStalledSpare(img *metadata.Image, broker int32, t metadata.NewTopic, buil
 func (s *Service) cancelBuilds(ctx context.Context, topic metadata.NewTopic) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	questions := map[int32]metadata.ID{}
+	requests := map[int32]metadata.ID{}
 	for _, a := range topic.Assignment {
 		for _, id := range a.Replicas {
-			questions[id] = topic.ID
+			requests[id] = topic.ID
 		}
 	}
-	_, _ = cancelBuildCall.AskEach(ctx, s.o.Calls, questions) // the lease ends the builds of the brokers that fail
+	_, _ = cancelBuildCall.AskEach(ctx, s.o.Calls, requests) // the lease ends the builds of the brokers that fail
 }
 
 // awaitInactive reports whether one of the brokers is fenced or shuts down within a session timeout. A broker's connections end before

@@ -16,10 +16,10 @@ import (
 )
 
 var (
-	undeleteCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undelete")
+	undeleteCall = rpc.DefineAs[buildRequest, bool](rpc.WrappedResult, "undelete")
 	// undeleteSkippingCall carries the orders with the fields that a broker of release 0.4 would ignore. That broker would build another log.
 	// COMPAT(0.4)
-	undeleteSkippingCall = rpc.DefineAs[buildQuestion, bool](rpc.WrappedResult, "undeleteSkipping")
+	undeleteSkippingCall = rpc.DefineAs[buildRequest, bool](rpc.WrappedResult, "undeleteSkipping")
 	// cancelBuildCall ends the lease of the build for a new topic.
 	cancelBuildCall = rpc.Define[metadata.ID, struct{}]("undeleteCancel")
 )
@@ -45,7 +45,7 @@ type buildOrder struct {
 	Commits map[int32][]int64 `json:"commits,omitempty"`
 }
 
-func (o *buildOrder) call() rpc.Call[buildQuestion, bool] {
+func (o *buildOrder) call() rpc.Call[buildRequest, bool] {
 	if len(o.SkipTo) > 0 || len(o.Missing) > 0 || o.ForgetProducers {
 		return undeleteSkippingCall
 	}
@@ -57,8 +57,8 @@ func (o *buildOrder) skipTo(c Cut) int64 {
 	return max(skipTo(c, c, o.ElapsedMs), o.SkipTo[c.Partition])
 }
 
-// buildQuestion asks whether a broker is done with builds: with that of the order, or with all that DoneBelow selects.
-type buildQuestion struct {
+// buildRequest asks whether a broker is done with builds: with that of the order, or with all that DoneBelow selects.
+type buildRequest struct {
 	buildOrder
 	// DoneBelow is set by the cleanup, and selects the builds from the restore points with lower numbers.
 	DoneBelow int64 `json:"doneBelow,omitempty"`
@@ -67,7 +67,7 @@ type buildQuestion struct {
 // buildJob is this broker's part of one undelete.
 type buildJob struct {
 	buildOrder
-	bucket *patientStore
+	bucket *retryingStore
 	// expired ends when the lease does.
 	lease   *time.Timer
 	expired context.Context //nolint:containedctx // the job's life, not a call's
@@ -76,8 +76,9 @@ type buildJob struct {
 	err  error
 }
 
-// answerBuild answers a buildQuestion. For an order, it begins a job or renews its lease, and says whether the logs are built.
-func (s *Service) answerBuild(ctx context.Context, q buildQuestion) (done bool, _ error) {
+// handleBuild responds to a buildRequest. For an order, it begins a job or renews the job's lease, and reports whether the
+// logs are built.
+func (s *Service) handleBuild(ctx context.Context, q buildRequest) (done bool, _ error) {
 	if q.DoneBelow > 0 {
 		return !s.buildsBelow(q.DoneBelow), nil
 	}
@@ -111,12 +112,12 @@ func (s *Service) buildJob(order buildOrder) (_ *buildJob, isNew bool) {
 	}
 	expired, expire := context.WithCancel(context.Background())
 	job := &buildJob{buildOrder: order, lease: time.AfterFunc(buildLease, expire), expired: expired, done: make(chan struct{})}
-	job.bucket = &patientStore{Store: s.o.Bucket, log: s.o.Log}
+	job.bucket = &retryingStore{Store: s.o.Bucket, log: s.o.Log}
 	s.building[order.Topic.ID] = job
 	return job, true
 }
 
-func (s *Service) answerCancel(_ context.Context, topic metadata.ID) struct{} {
+func (s *Service) handleCancel(_ context.Context, topic metadata.ID) struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if job := s.building[topic]; job != nil {
@@ -175,7 +176,7 @@ func (s *Service) runBuild(ctx context.Context, job *buildJob) {
 	}
 }
 
-func (s *Service) buildUndeleted(ctx context.Context, bucket *patientStore, order buildOrder) (map[*reading]*build, error) {
+func (s *Service) buildUndeleted(ctx context.Context, bucket *retryingStore, order buildOrder) (map[*reading]*build, error) {
 	p, err := readPoint(ctx, bucket, s.o.Cluster.Image().ClusterID, order.Point)
 	if errors.Is(err, remote.ErrNotFound) {
 		err = cmp.Or(s.o.Verify(ctx), err) // this broker may lack its mount
@@ -183,9 +184,9 @@ func (s *Service) buildUndeleted(ctx context.Context, bucket *patientStore, orde
 	if err != nil {
 		return nil, err
 	}
-	cuts, missing, builds := p.cutsByID(), missingByID(order.Missing), map[*reading]*build{}
+	ranges, missing, builds := p.rangesByID(), missingByID(order.Missing), map[*reading]*build{}
 	for _, a := range order.Topic.Assignment {
-		c, found := cuts[metadata.PartitionID{Topic: order.Deleted, Partition: a.Partition}]
+		c, found := ranges[metadata.PartitionID{Topic: order.Deleted, Partition: a.Partition}]
 		if !found {
 			return nil, fmt.Errorf("the restore point lacks partition %d", a.Partition)
 		}

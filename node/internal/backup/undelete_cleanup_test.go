@@ -82,7 +82,7 @@ func (u *undeleteLab) create(name string, id metadata.ID, tiers []metadata.Undel
 		u.put(fmt.Sprintf("parts/%s/%d", metadata.FormatID(id), n), map[string]any{"leader": metadata.NoLeader, "replicas": []int32{9}})
 	}
 	u.put("topics/"+name, map[string]any{"id": metadata.FormatID(id), "partitions": 2})
-	u.term.unsettled = unsettledTries
+	u.term.restarts = maxRestarts
 }
 
 // withDeletedTopic runs a test shortly before the last restore point of the topic t expires. t-0 has one record in a tiered

@@ -25,7 +25,7 @@ var errBuilderStalled = errors.New("a log directory is stalled")
 // installedPoll is the pause between two questions.
 const installedPoll = 50 * time.Millisecond
 
-func (s *Service) answerInstalled(_ context.Context, t metadata.NewTopic) (installed bool, _ error) {
+func (s *Service) handleInstalled(_ context.Context, t metadata.NewTopic) (installed bool, _ error) {
 	s.mu.Lock()
 	_, running := s.building[t.ID] // read first, because a job ends after its logs are installed
 	s.mu.Unlock()

@@ -29,11 +29,11 @@ type sighting struct {
 	point string
 	taken time.Time
 	id    metadata.ID
-	// cuts are by partition.
-	cuts       map[int32]Cut
+	// ranges are by partition.
+	ranges     map[int32]Cut
 	partitions int
 	records    int64
-	// gaps are those within the cuts.
+	// gaps are those within the ranges.
 	gaps []metadata.Gap
 }
 
@@ -75,10 +75,10 @@ func (s *topicSearch) read(ctx context.Context, i int) searchedPoint {
 	if err != nil || p.image.Topic(s.name) == nil {
 		return searchedPoint{index: i, err: err}
 	}
-	t, cuts := p.image.Topic(s.name), p.cutsOf(s.name)
-	found := &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(cuts, nil), nil}
-	for _, c := range cuts {
-		found.cuts[c.Partition] = c
+	t, ranges := p.image.Topic(s.name), p.rangesOf(s.name)
+	found := &sighting{p.Name, p.taken(), t.ID, map[int32]Cut{}, len(t.Partitions), p.countRecords(ranges, nil), nil}
+	for _, c := range ranges {
+		found.ranges[c.Partition] = c
 		found.gaps = append(found.gaps, slices.DeleteFunc(p.image.Gaps(c.PartitionID), func(g metadata.Gap) bool { return g.To > c.End })...)
 	}
 	return searchedPoint{index: i, found: found}
@@ -220,7 +220,7 @@ func passedOver(img *metadata.Image, p *Point, old *metadata.Topic, lives []*sig
 				old.Name, l.partitions, l.records, l.point, formatTime(l.taken)))
 		case l.id == old.ID && l.point > p.Name:
 			lines = append(lines, fmt.Sprintf("the restore point of %s has up to %d more records of the topic; --point %s selects it",
-				formatTime(l.taken), l.recordsAfter(p.cutsOf(old.Name)), l.point))
+				formatTime(l.taken), l.recordsAfter(p.rangesOf(old.Name)), l.point))
 		}
 	}
 	return lines
@@ -236,7 +236,7 @@ func (s *sighting) recordsAfter(earlier []Cut) (count int64) {
 		count += max(g.From-from[g.Partition], 0)
 		from[g.Partition] = max(from[g.Partition], g.To)
 	}
-	for n, c := range s.cuts {
+	for n, c := range s.ranges {
 		count += max(c.End-from[n], 0)
 	}
 	return count

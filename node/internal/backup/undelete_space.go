@@ -39,12 +39,12 @@ func (s *buildSpace) reserve(ctx context.Context, p *Point, store remote.Store, 
 	}
 	for _, dir := range logs.DirPaths() {
 		space := logs.Space(dir)
-		if room := max(space.FreeBytes-2*space.ReserveBytes-reserved[dir], 0); space.TotalBytes > 0 && needed[dir] > room {
+		if freeBytes := max(space.FreeBytes-2*space.ReserveBytes-reserved[dir], 0); space.TotalBytes > 0 && needed[dir] > freeBytes {
 			advice := "free space or enlarge the volume"
 			if reserved[dir] > 0 {
 				advice += ", or wait for the other undelete to end"
 			}
-			return fmt.Errorf("the records need %d bytes in the log directory %s, which has room for %d: %s", needed[dir], dir, room, advice)
+			return fmt.Errorf("the records need %d bytes in the log directory %s, which has room for %d: %s", needed[dir], dir, freeBytes, advice)
 		}
 	}
 	s.unwritten = unwritten

@@ -107,7 +107,7 @@ func TestTheOutcomesInAPartitionThatIsBehindAreUnknown(t *testing.T) {
 }
 
 func TestAGapDoesNotCountAsRecordsThatArePassedOver(t *testing.T) {
-	later := sighting{cuts: map[int32]Cut{0: {End: 1003}, 1: {End: 4}}, gaps: []metadata.Gap{{From: 2, To: 5}, {From: 12, To: 1000}}}
+	later := sighting{ranges: map[int32]Cut{0: {End: 1003}, 1: {End: 4}}, gaps: []metadata.Gap{{From: 2, To: 5}, {From: 12, To: 1000}}}
 	if got := later.recordsAfter([]Cut{{End: 10}}); got != 2+3+4 {
 		t.Errorf("%d more records", got)
 	}
@@ -116,7 +116,7 @@ func TestAGapDoesNotCountAsRecordsThatArePassedOver(t *testing.T) {
 func TestABuildNamesAMissingMount(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.brokers[2].o.Verify = func(context.Context) error { return tier.ErrWrongBucket }
-		if _, err := l.brokers[2].buildUndeleted(t.Context(), &patientStore{Store: l.brokers[2].o.Bucket}, buildOrder{Point: pointName(1, 1)}); !errors.Is(err, tier.ErrWrongBucket) {
+		if _, err := l.brokers[2].buildUndeleted(t.Context(), &retryingStore{Store: l.brokers[2].o.Bucket}, buildOrder{Point: pointName(1, 1)}); !errors.Is(err, tier.ErrWrongBucket) {
 			t.Errorf("the build ended with %v", err)
 		}
 	})

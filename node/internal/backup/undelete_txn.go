@@ -29,7 +29,7 @@ func (p *Point) findCommits(ctx context.Context, store remote.Store, budget read
 	}
 	var readings []*reading
 	var shards []preparedCommits
-	for _, c := range p.cutsOf(metadata.TransactionsTopic) {
+	for _, c := range p.rangesOf(metadata.TransactionsTopic) {
 		shard := preparedCommits{}
 		readings, shards = append(readings, p.newReading(c, shard.replay)), append(shards, shard)
 	}
@@ -44,7 +44,7 @@ func (p *Point) findCommits(ctx context.Context, store remote.Store, budget read
 			shards[i].addTo(commits, t.Name)
 		}
 	}
-	for _, c := range p.cutsOf(t.Name) {
+	for _, c := range p.rangesOf(t.Name) {
 		if slices.Sort(commits[c.Partition]); c.isOld() {
 			delete(commits, c.Partition)
 			all = all && len(readings) == 0 // without the coordinators' topic, the cluster has had no transactions

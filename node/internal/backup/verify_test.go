@@ -27,7 +27,7 @@ func (l *lab) verifyBucket() {
 // use the keys that they report.
 func (l *lab) settledPoint() *Point {
 	l.t.Helper()
-	if err := l.term.writePoint(l.t.Context()); !errors.Is(err, errUnsettled) {
+	if err := l.term.writePoint(l.t.Context()); !errors.Is(err, errPartitionChanged) {
 		l.t.Errorf("the attempt with the former keys ended with %v", err)
 	}
 	l.apply()

@@ -87,8 +87,8 @@ func TestNoOffsetsAreGivenUpBecauseTheBucketFails(t *testing.T) {
 			lasts            time.Duration
 			failure, wantErr error
 		}{
-			{bundlesFolder(labCluster), objectPatience / 2, remote.ErrUnavailable, nil},
-			{"", commandPatience / 2, remote.ErrUnavailable, nil},
+			{bundlesFolder(labCluster), objectRetryTimeout / 2, remote.ErrUnavailable, nil},
+			{"", commandRetryTimeout / 2, remote.ErrUnavailable, nil},
 			{"", forever, remote.ErrUnavailable, remote.ErrUnavailable},
 			{"", forever, remote.ErrDenied, remote.ErrDenied},
 		} {
@@ -106,14 +106,14 @@ func TestARestoreWaitsForEveryFailureOfTheWholeBucket(t *testing.T) {
 		for _, failure := range []error{remote.ErrDenied, remote.ErrNoBucket, remote.ErrNotFound, remote.ErrShort, errors.New("HTTP 400")} {
 			logs := openLogs(t, vfs.NewMem(), 1)
 			restorer := l.restorer(p, logs)
-			store.failFor("", 2*commandPatience, failure)
+			store.failFor("", 2*commandRetryTimeout, failure)
 			if err := restorer.BuildLogs(t.Context()); err != nil || describe(t, logs) != "abc|xy" {
 				t.Errorf("%v: the logs have %q, %v", failure, describe(t, logs), err)
 			}
 		}
 		// New keys may reach a store's servers one by one.
 		for _, prefix := range []string{pointsFolder(labCluster), bundlesFolder(labCluster)} {
-			store.failFor(prefix, objectPatience/2, remote.ErrDenied)
+			store.failFor(prefix, objectRetryTimeout/2, remote.ErrDenied)
 			l.wantRestored(p, "abc|xy")
 		}
 	})

@@ -26,8 +26,8 @@ type Usage struct {
 
 const maxUnknownFolders = 1000
 
-// survey sorts the objects of a listing of the cluster's whole folder.
-type survey struct {
+// bucketListing classifies the objects in a listing of the cluster's whole folder.
+type bucketListing struct {
 	Usage
 	point *Point
 	// living has the folders of the partitions that exist, which get their first object before their key.
@@ -47,9 +47,9 @@ func (p *Point) Usage(ctx context.Context, store remote.Store) (Usage, error) {
 }
 
 // listBucket goes by the restore point's metadata, and by any later images.
-func (p *Point) listBucket(ctx context.Context, store remote.Store, later ...*metadata.Image) (*survey, error) {
+func (p *Point) listBucket(ctx context.Context, store remote.Store, later ...*metadata.Image) (*bucketListing, error) {
 	cluster := p.image.ClusterID
-	s := &survey{Usage: Usage{UnknownIn: map[string]int64{}}, point: p, keys: map[string][]*metadata.Tier{}, unseen: map[string]Bundle{}}
+	s := &bucketListing{Usage: Usage{UnknownIn: map[string]int64{}}, point: p, keys: map[string][]*metadata.Tier{}, unseen: map[string]Bundle{}}
 	s.living = map[string]bool{}
 	for _, img := range append(later, p.image) {
 		for _, t := range img.Topics() {
@@ -78,7 +78,7 @@ func (p *Point) listBucket(ctx context.Context, store remote.Store, later ...*me
 	return s, nil
 }
 
-func (s *survey) add(o remote.Object) {
+func (s *bucketListing) add(o remote.Object) {
 	folder, _ := path.Split(o.Name)
 	switch needed, known := s.judge(o); {
 	case !known:
@@ -92,7 +92,7 @@ func (s *survey) add(o remote.Object) {
 	}
 }
 
-func (s *survey) judge(o remote.Object) (needed, known bool) {
+func (s *bucketListing) judge(o remote.Object) (needed, known bool) {
 	cluster, number := s.point.image.ClusterID, numberOf(s.point.Name)
 	folder, file := path.Split(o.Name)
 	if folder == pointsFolder(cluster) {
@@ -120,8 +120,8 @@ func (s *survey) judge(o remote.Object) (needed, known bool) {
 	return slices.ContainsFunc(keys, name.NeededBy), true
 }
 
-// surveyBucket measures the bucket, and has the leaders replace the bundles that it has lost.
-func (t *term) surveyBucket(ctx context.Context) error {
+// inspectBucket measures the bucket, and has the leaders replace the bundles that the bucket has lost.
+func (t *term) inspectBucket(ctx context.Context) error {
 	img := t.o.Cluster.Image()
 	if img.Backup().Newest == "" {
 		return nil
@@ -137,7 +137,7 @@ func (t *term) surveyBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if folders := slices.Sorted(maps.Keys(s.UnknownIn)); t.size.surveyed(s.Usage) {
+	if folders := slices.Sorted(maps.Keys(s.UnknownIn)); t.size.setListed(s.Usage) {
 		t.o.Log.Warn().Int64("bytes", s.Unknown).Strs("first_folders", folders[:min(len(folders), 5)]).
 			Msg("the bucket has objects that the cluster does not know, and will not delete; gregor tier check lists their folders")
 	}
@@ -165,7 +165,8 @@ func (t *term) replaceBundles(p *Point, lost []Bundle) {
 	}
 }
 
-// bucketSize is the size of the bucket as the coordinator knows it: that of the last survey, plus what the brokers have stored since.
+// bucketSize is the size of the bucket as the coordinator knows it: the size at the last listing, plus what the brokers have
+// stored since.
 type bucketSize struct {
 	mu    sync.Mutex
 	usage Usage
@@ -182,21 +183,21 @@ func (b *bucketSize) measureSpace(ctx context.Context, store remote.Store) {
 	}
 }
 
-// surveyed reports whether the unknown bytes have grown.
-func (b *bucketSize) surveyed(u Usage) (moreUnknown bool) {
+// setListed stores the result of a listing, and reports whether the unknown bytes have grown.
+func (b *bucketSize) setListed(u Usage) (moreUnknown bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	moreUnknown, b.usage, b.stored = u.Unknown > b.usage.Unknown, u, nil
 	return moreUnknown
 }
 
-func (b *bucketSize) add(answers map[int32]answer) {
+func (b *bucketSize) add(responses map[int32]stepResponse) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.stored == nil {
 		b.stored = map[int32]int64{}
 	}
-	for id, a := range answers {
+	for id, a := range responses {
 		if before, known := b.stored[id]; known {
 			b.usage.Needed += max(a.Stored-before, 0) // the count begins again with each start
 		}

@@ -18,22 +18,23 @@ import (
 const (
 	firstReadPause   = 100 * time.Millisecond
 	longestReadPause = 5 * time.Second
-	// objectPatience is for how long an object may fail while the bucket works, before the object counts as unreadable.
-	objectPatience = 30 * time.Second
-	// commandPatience is for how long a command waits for a bucket that fails in the middle of its work.
-	commandPatience = 2 * time.Minute
+	// objectRetryTimeout is how long reads of an object may fail while the bucket works, before the object counts as
+	// unreadable.
+	objectRetryTimeout = 30 * time.Second
+	// commandRetryTimeout is how long a command waits for a bucket that fails in the middle of the command's work.
+	commandRetryTimeout = 2 * time.Minute
 )
 
-// patientStore repeats reads while the whole bucket fails, so that work of hours does not fail because of one request. An object with
+// retryingStore repeats reads while the whole bucket fails, so that work of hours does not fail because of one request. An object with
 // records that cannot be read although the bucket works counts as damaged, and so costs only its own records.
-type patientStore struct {
+type retryingStore struct {
 	remote.Store
 	log zerolog.Logger
 	// limit is for how long one read is repeated. Zero means no limit.
 	limit time.Duration
 	// loaded counts the bytes of all reads. While logs are built, expected is about what loaded will reach, or 0 if that is not known.
 	loaded, expected atomic.Int64
-	// unreadable has the names of the objects that have used up objectPatience.
+	// unreadable has the names of the objects that have used up objectRetryTimeout.
 	unreadable sync.Map
 	// denies says that one of those was denied. Further denials then count at once, because a permission may concern thousands of objects.
 	denies atomic.Bool
@@ -45,7 +46,7 @@ type unreadableError struct{ cause error }
 func (e unreadableError) Error() string { return "the object cannot be read: " + e.cause.Error() }
 func (e unreadableError) Unwrap() error { return object.ErrDamaged }
 
-func (s *patientStore) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
+func (s *retryingStore) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
 	if err := remote.CheckGet(name, offset, length); err != nil {
 		return nil, err
 	}
@@ -68,7 +69,7 @@ func (s *patientStore) Get(ctx context.Context, name string, offset, length int6
 			return false, err
 		case aloneSince.IsZero():
 			aloneSince = time.Now() // the bucket may only just have recovered
-		case known || denied && s.denies.Load() || time.Since(aloneSince) >= objectPatience:
+		case known || denied && s.denies.Load() || time.Since(aloneSince) >= objectRetryTimeout:
 			s.unreadable.Store(name, true)
 			s.denies.CompareAndSwap(false, denied)
 			return false, unreadableError{err}
@@ -86,7 +87,7 @@ func hasRecordsOfLogs(name string) bool {
 	return name != object.IDName(cluster) && !strings.HasPrefix(name, pointsFolder(cluster))
 }
 
-func (s *patientStore) List(ctx context.Context, prefix, after string, limit int) (objects []remote.Object, err error) {
+func (s *retryingStore) List(ctx context.Context, prefix, after string, limit int) (objects []remote.Object, err error) {
 	err = s.insist(ctx, func() (again bool, err error) {
 		objects, err = s.Store.List(ctx, prefix, after, limit)
 		return err != nil, err
@@ -94,7 +95,7 @@ func (s *patientStore) List(ctx context.Context, prefix, after string, limit int
 	return objects, err
 }
 
-func (s *patientStore) insist(ctx context.Context, call func() (again bool, err error)) error {
+func (s *retryingStore) insist(ctx context.Context, call func() (again bool, err error)) error {
 	pause, began := backoff.Backoff{First: firstReadPause, Longest: longestReadPause}, time.Now()
 	for {
 		again, err := call()
@@ -109,6 +110,6 @@ func (s *patientStore) insist(ctx context.Context, call func() (again bool, err 
 }
 
 // forCommand returns the store with which a command reads many objects.
-func forCommand(store remote.Store) *patientStore {
-	return &patientStore{Store: store, log: zerolog.Nop(), limit: commandPatience}
+func forCommand(store remote.Store) *retryingStore {
+	return &retryingStore{Store: store, log: zerolog.Nop(), limit: commandRetryTimeout}
 }

@@ -32,7 +32,7 @@ func TestEveryByteIsNeededOrExpiresOrIsReported(t *testing.T) {
 
 		l.age()
 		l.cleanUp()
-		must(t, l.term.surveyBucket(t.Context()))
+		must(t, l.term.inspectBucket(t.Context()))
 		expiring := int64(0)
 		for o, err := range remote.All(t.Context(), l.bucket, pointsFolder(labCluster), "") {
 			if must(t, err); o.Name != pointsFolder(labCluster)+l.term.previous.Name {

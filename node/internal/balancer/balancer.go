@@ -8,7 +8,7 @@
 // The rules:
 //
 //   - What a move needs to start must hold while it runs: a target without a flaw (target.go) that is like the partition's brokers
-//     (differences.go) and has room in the directory that gets the replica (room.go), and followers that keep up (overload.go).
+//     (differences.go) and has room in the directory that gets the replica (space.go), and followers that keep up (overload.go).
 //     Otherwise, or if it makes no progress, the move is cancelled, and the next plan chooses another target.
 //   - A move waits for a place only behind moves that are at least as urgent (start.go).
 //   - How sick a replica is, only metadata.Image.Condition says.
@@ -74,7 +74,7 @@ type Balancer struct {
 	turn chan struct{}
 
 	history  *history
-	survey   *survey
+	reports  *brokerReports
 	permits  permits
 	plan     plan
 	warnings map[int32]warning
@@ -88,8 +88,8 @@ type Balancer struct {
 type plan struct {
 	queue     []balance.Move
 	obstacles []balance.Obstacle
-	// needsRoom is for ReportRequest.NeedsRoom.
-	needsRoom []int32
+	// needsSpace is for ReportRequest.NeedsRoom.
+	needsSpace []int32
 	// held is that of balance.Result.
 	held string
 	at   time.Time
@@ -114,7 +114,7 @@ const (
 
 // New returns a balancer, and registers its calls. It starts nothing.
 func New(o Options) *Balancer {
-	b := &Balancer{Options: o, turn: make(chan struct{}, 1), history: newHistory(), survey: newSurvey()}
+	b := &Balancer{Options: o, turn: make(chan struct{}, 1), history: newHistory(), reports: newBrokerReports()}
 	commandCall.Handle(b.Calls, b.execute)
 	if o.Report != nil {
 		reachCall.Handle(b.Calls, rpc.Infallible(b.reach))
@@ -169,15 +169,15 @@ func (b *Balancer) observe() bool {
 	b.history.healAfter = s.healAfter
 	b.history.note(img, now)
 	if !b.isController(img) {
-		if !b.survey.at.IsZero() {
-			b.survey, b.plan = newSurvey(), plan{}
+		if !b.reports.at.IsZero() {
+			b.reports, b.plan = newBrokerReports(), plan{}
 		}
 		b.permits, b.warnings = permits{}, nil
 		b.history.forgetProgress(now)
 		b.figures.set(nil)
 		return false
 	}
-	b.permits = permitsAt(b.history, b.survey, s, now)
+	b.permits = permitsAt(b.history, b.reports, s, now)
 	return true
 }
 
@@ -208,7 +208,7 @@ func (b *Balancer) move(ctx context.Context) (due time.Time) {
 		b.noteRest()
 		return time.Time{}
 	}
-	if time.Since(b.survey.at) >= b.surveyInterval() {
+	if time.Since(b.reports.at) >= b.reportInterval() {
 		b.refresh(ctx, false)
 	}
 	b.cancelMoves(ctx)
@@ -218,7 +218,7 @@ func (b *Balancer) move(ctx context.Context) (due time.Time) {
 		}
 	}
 	b.startMoves(ctx)
-	due = earliest(b.survey.at.Add(b.surveyInterval()), b.permits.until)
+	due = earliest(b.reports.at.Add(b.reportInterval()), b.permits.until)
 	if b.permits.plans {
 		due = earliest(due, b.nextPlan())
 	}
@@ -227,8 +227,8 @@ func (b *Balancer) move(ctx context.Context) (due time.Time) {
 
 func (b *Balancer) busy() bool { return len(b.history.moves) > 0 || len(b.plan.queue) > 0 }
 
-func (b *Balancer) surveyInterval() time.Duration {
-	if b.busy() || len(b.survey.silent) > 0 {
+func (b *Balancer) reportInterval() time.Duration {
+	if b.busy() || len(b.reports.silent) > 0 {
 		return busyInterval
 	}
 	return idleInterval
@@ -237,12 +237,12 @@ func (b *Balancer) surveyInterval() time.Duration {
 // refresh asks the brokers, which takes time, and then looks at the metadata again.
 func (b *Balancer) refresh(ctx context.Context, sizes bool) {
 	img := b.history.img
-	b.survey.take(img, b.askBrokers(ctx, img, ReportRequest{Sizes: sizes, NeedsRoom: b.plan.needsRoom}), time.Now())
+	b.reports.take(img, b.askBrokers(ctx, img, ReportRequest{Sizes: sizes, NeedsRoom: b.plan.needsSpace}), time.Now())
 	if sizes {
-		b.survey.sized(img)
+		b.reports.sized(img)
 	}
 	if b.observe() {
-		b.history.noteProgress(b.survey, time.Now())
+		b.history.noteProgress(b.reports, time.Now())
 		b.noteRate(time.Now())
 	}
 }
@@ -267,9 +267,9 @@ func (b *Balancer) replan() {
 	cluster := b.view(b.permits, now)
 	result := balance.Plan(cluster, settings)
 	result.Obstacles = append(result.Obstacles, obstaclesOfWaitingMoves(b.history, b.permits.settings)...)
-	nameObsoleteLogs(b.history.img, b.survey, result.Obstacles)
+	nameObsoleteLogs(b.history.img, b.reports, result.Obstacles)
 	b.plan = plan{queue: result.Moves, obstacles: result.Obstacles, held: result.Held, at: now, basis: b.permits.basis, partitions: len(cluster.Partitions)}
-	b.plan.needsRoom = brokersThatNeedRoom(b.history.img, &b.permits, result.Obstacles)
+	b.plan.needsSpace = brokersThatNeedSpace(b.history.img, &b.permits, result.Obstacles)
 	b.plan.incomplete = slices.ContainsFunc(cluster.Partitions, func(p balance.Partition) bool {
 		return (settings.Even || settings.Return && p.Returns != nil) && (p.UnderReplicated || p.Blocked != "" || p.Avoid != nil)
 	})
@@ -302,7 +302,7 @@ func (b *Balancer) startMoves(ctx context.Context) {
 	if !b.permits.plans || b.permits.wait != "" || len(b.plan.queue) == 0 {
 		return
 	}
-	starts, rest, outdated := movesToStart(b.history, b.survey, b.permits, b.plan.queue, time.Now())
+	starts, rest, outdated := movesToStart(b.history, b.reports, b.permits, b.plan.queue, time.Now())
 	b.plan.queue, b.history.changed = rest, b.history.changed || outdated
 	for i, err := range b.commit(ctx, starts) {
 		m := starts[i]
@@ -310,7 +310,7 @@ func (b *Balancer) startMoves(ctx context.Context) {
 			b.history.changed = true // the next plan has the move again, if it is still needed
 			continue
 		}
-		b.history.started(m, b.survey.sizes[m.PartitionID], time.Now())
+		b.history.started(m, b.reports.sizes[m.PartitionID], time.Now())
 		b.Log.Debug().Str("topic", m.planned.Topic).Int32("partition", m.Partition).Ints32("from", m.planned.From).Ints32("to", m.Replicas).
 			Str("reason", m.Reason).Msg("the balancer moves a partition")
 	}
@@ -321,7 +321,7 @@ func (b *Balancer) cancelMoves(ctx context.Context) {
 	if !b.isController(b.history.img) {
 		return
 	}
-	cancels := movesToCancel(b.history, b.survey, b.permits, time.Now())
+	cancels := movesToCancel(b.history, b.reports, b.permits, time.Now())
 	for i, err := range b.commit(ctx, cancels) {
 		if m := cancels[i]; err == nil {
 			b.history.cancelled(m, time.Now())

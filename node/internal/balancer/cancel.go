@@ -25,7 +25,7 @@ type link struct{ source, target int32 }
 // inspection is one look at all running moves.
 type inspection struct {
 	*history
-	survey    *survey
+	reports   *brokerReports
 	permits   permits
 	now       time.Time
 	over      map[replicaID]bool
@@ -35,7 +35,7 @@ type inspection struct {
 }
 
 // movesToCancel returns the running moves that are no longer wanted, or cannot end. It notes since when their targets are unfit.
-func movesToCancel(h *history, s *survey, p permits, now time.Time) (cancels []decision) {
+func movesToCancel(h *history, s *brokerReports, p permits, now time.Time) (cancels []decision) {
 	if len(h.moves) == 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part
 	}
 	move.unfit = since(move.unfit, slices.ContainsFunc(flaws, func(f flaw) bool { return f.text != "" }), in.now)
 	for i, f := range flaws {
-		if f.text != "" && in.now.Sub(move.unfit) >= f.patience {
+		if f.text != "" && in.now.Sub(move.unfit) >= f.timeout {
 			return cancellation{why: fmt.Sprintf("broker %d %s", move.joining[i], f.text), blamed: move.joining[i : i+1], blamedFor: f.blamedFor}
 		}
 	}
@@ -98,11 +98,11 @@ func (in *inspection) flawOfTarget(id metadata.PartitionID, t *metadata.Topic, p
 	f := flawOf(b, in.img.Condition(broker, id.Topic, id.Partition))
 	switch {
 	case in.over[replicaID{id, broker}] && isUp(b):
-		return noRoom
+		return noSpace
 	case !in.permits.suits(broker, t, without(part.Replicas, part.Adding), in.moves[id].reason):
 		// Brokers apply a dynamic setting one after the other. But one that has just started has another file, and the move might end soon.
-		if f = (flaw{text: "is unlike the brokers that have the partition"}); in.now.Sub(in.broker(broker).since) >= targetPatience {
-			f.patience = targetPatience
+		if f = (flaw{text: "is unlike the brokers that have the partition"}); in.now.Sub(in.broker(broker).since) >= targetTimeout {
+			f.timeout = targetTimeout
 		}
 	case slices.Contains(part.ISR, broker) && !f.voidsCopy:
 		return flaw{}
@@ -116,9 +116,9 @@ func (in *inspection) flawOfTarget(id metadata.PartitionID, t *metadata.Topic, p
 // longer than the throttles can explain. Without another broker, or with a stalled leader, the partial copy is worth waiting for.
 func (in *inspection) getsNothing(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition, target int32) bool {
 	move, throttle := in.moves[id], in.permits.settings.throttle
-	throttle = min(cmp.Or(in.survey.reports[part.Leader].Throttle, throttle), cmp.Or(in.survey.reports[target].Throttle, throttle))
-	patience := targetPatience + time.Duration(smallMoves/max(throttle, 1))*time.Second
-	if in.now.Sub(in.advanced[link{part.Leader, target}]) < patience || move.copied[target] > 0 && move.bytesLeftAt(target) == 0 ||
+	throttle = min(cmp.Or(in.reports.reports[part.Leader].Throttle, throttle), cmp.Or(in.reports.reports[target].Throttle, throttle))
+	timeout := targetTimeout + time.Duration(smallMoves/max(throttle, 1))*time.Second
+	if in.now.Sub(in.advanced[link{part.Leader, target}]) < timeout || move.copied[target] > 0 && move.bytesLeftAt(target) == 0 ||
 		in.img.Condition(part.Leader, id.Topic, id.Partition) == metadata.Stalled {
 		return false
 	}

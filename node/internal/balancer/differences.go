@@ -9,8 +9,9 @@ import (
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
-// differencePatience is how long brokers must differ until that is logged. They apply a dynamic setting one after the other.
-const differencePatience = 5 * time.Second
+// differenceLogDelay is how long the brokers' settings must differ before that is logged, because brokers apply a dynamic
+// setting one after the other.
+const differenceLogDelay = 5 * time.Second
 
 func listenersOf(b *metadata.Broker) map[string]string {
 	listeners := make(map[string]string, len(b.Endpoints))
@@ -72,22 +73,22 @@ func likeCoordinators(img *metadata.Image, leader int32) []*metadata.Broker {
 	for _, b := range img.Brokers() {
 		brokers = append(brokers, balance.Broker{ID: b.ID, Listeners: listenersOf(b), CommonSettings: img.CommonSettings(b.ID)})
 	}
-	likeness := balance.NewLikeness(brokers, balance.Agreement{}, img.ReplicaCount)
-	return slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !likeness.Suits(b.ID, []int32{leader}) })
+	comparison := balance.NewLikeness(brokers, balance.Agreement{}, img.ReplicaCount)
+	return slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !comparison.Suits(b.ID, []int32{leader}) })
 }
 
 // compareBrokers compares the brokers once for each image. The differences leave out the brokers that are down, whose files may
 // have been mended.
 func (h *history) compareBrokers() (*balance.Likeness, []balance.Difference) {
-	if h.likeness == nil {
+	if h.settingsComparison == nil {
 		brokers := make([]balance.Broker, len(h.img.Brokers()))
 		for i, b := range h.img.Brokers() {
 			brokers[i] = h.withTraits(b, balance.Broker{})
 		}
-		h.likeness = balance.NewLikeness(brokers, h.agreed, h.img.ReplicaCount)
-		h.differences = slices.DeleteFunc(h.likeness.Differences(), func(d balance.Difference) bool { return !isUp(h.img.Broker(d.Broker)) })
+		h.settingsComparison = balance.NewLikeness(brokers, h.agreed, h.img.ReplicaCount)
+		h.differences = slices.DeleteFunc(h.settingsComparison.Differences(), func(d balance.Difference) bool { return !isUp(h.img.Broker(d.Broker)) })
 	}
-	return h.likeness, h.differences
+	return h.settingsComparison, h.differences
 }
 
 // warning is a difference of one broker, and when to log it. due is zero once it is logged.
@@ -102,7 +103,7 @@ func (b *Balancer) warnOfDifferences(now time.Time) (due time.Time) {
 	for _, d := range b.permits.differences {
 		w := b.warnings[d.Broker]
 		if w.message != d.Message {
-			w = warning{d.Message, now.Add(differencePatience)}
+			w = warning{d.Message, now.Add(differenceLogDelay)}
 		}
 		if !w.due.IsZero() && !w.due.After(now) {
 			w.due = time.Time{}

@@ -39,9 +39,9 @@ type history struct {
 	standIns, outOfSync map[int32]int
 	// agreed belongs to noteAgreement.
 	agreed balance.Agreement
-	// likeness and differences belong to compareBrokers.
-	likeness    *balance.Likeness
-	differences []balance.Difference
+	// settingsComparison and differences belong to compareBrokers.
+	settingsComparison *balance.Likeness
+	differences        []balance.Difference
 	// changed says that the last plan is out of date, and ended that a move has ended since it was made.
 	changed, ended bool
 	// done are the bytes of the moves to and from each broker that have ended since the balancer was last idle.
@@ -123,7 +123,7 @@ func (h *history) note(img *metadata.Image, now time.Time) {
 		return
 	}
 	delta, former := metadata.Diff(h.img, img), h.img.BalancerMemory()
-	h.img, h.likeness = img, nil
+	h.img, h.settingsComparison = img, nil
 	first := h.began.IsZero()
 	h.recall(former, now)
 	returned := false
@@ -327,7 +327,7 @@ func (h *history) avoids(id metadata.PartitionID, now time.Time) (brokers []int3
 }
 
 // noteProgress takes over what the brokers have reported of the running moves.
-func (h *history) noteProgress(s *survey, now time.Time) {
+func (h *history) noteProgress(s *brokerReports, now time.Time) {
 	for id, move := range h.moves {
 		if move.size = cmp.Or(s.sizes[id], move.size); move.copied == nil {
 			move.copied = map[int32]int64{}

@@ -35,8 +35,8 @@ type Local struct {
 	Now            func() time.Time
 	Log            zerolog.Logger
 
-	// roomNeeded says that the controller has just named this broker in ReportRequest.NeedsRoom.
-	roomNeeded atomic.Bool
+	// spaceNeeded says that the controller has just named this broker in ReportRequest.NeedsRoom.
+	spaceNeeded atomic.Bool
 
 	// began, sizes and backlog are the time, the sizes of the logs, and the sum of these, when makeSpace last began moves. They belong to Run.
 	began   time.Time
@@ -55,7 +55,7 @@ func (l *Local) Report(request ReportRequest) Report {
 	img, r := l.Image(), Report{
 		HighPercent: l.Config.Int(highKey), Logs: map[string][][3]int64{}, Joining: map[string][][2]int{}, Behind: map[string][][3]int64{}, Promised: map[int]int64{},
 	}
-	l.roomNeeded.Store(slices.Contains(request.NeedsRoom, l.NodeID))
+	l.spaceNeeded.Store(slices.Contains(request.NeedsRoom, l.NodeID))
 	dirs := l.dirs(request.Sizes)
 	for _, dir := range dirs {
 		r.Disks = append(r.Disks, dir.Disk)
@@ -110,7 +110,7 @@ func (l *Local) reportHighDir(r *Report, dirs []logDir) {
 	if settingsOf(l.Config).movesBetweenDirs(l.Image()) && len(dirMoves(dirs, l.withoutTooSlow(logs), r.HighPercent)) > 0 {
 		return
 	}
-	r.DirExcess, r.InHighDir = -high.roomBelow(high.mark(r.HighPercent)-dirMarginPercent), map[string][]int{}
+	r.DirExcess, r.InHighDir = -high.freeBytesBelow(high.mark(r.HighPercent)-dirMarginPercent), map[string][]int{}
 	for _, placed := range logs {
 		if log := l.Logs.Log(placed.TopicPartition); log != nil && placed.dir == high.path {
 			topic := metadata.FormatID(log.ID())
@@ -128,7 +128,7 @@ type logDir struct {
 }
 
 func (d *logDir) isHigh(highPercent int) bool {
-	return d.Capacity > 0 && d.roomBelow(d.mark(highPercent)) < 0
+	return d.Capacity > 0 && d.freeBytesBelow(d.mark(highPercent)) < 0
 }
 
 func (d *logDir) takesLogs() bool { return !d.Cordoned && !d.sick }
@@ -196,20 +196,20 @@ func (l *Local) isQuiet() bool {
 
 // mayDelete says whether an obsolete log is no longer needed. If its room is needed, a second in-sync replica is enough: the ISR
 // may be unable to become full without that room.
-func mayDelete(img *metadata.Image, o storage.Obsolete, roomNeeded bool, now time.Time) bool {
+func mayDelete(img *metadata.Image, o storage.Obsolete, spaceNeeded bool, now time.Time) bool {
 	_, p := partitionOf(img, metadata.PartitionID{Topic: o.ID, Partition: o.Partition})
 	deleted := p == nil && len(img.Brokers()) > 0 // an image without brokers has not been loaded yet
-	replaced := p != nil && (len(without(without(p.Replicas, p.Adding), p.ISR)) == 0 || roomNeeded && len(p.ISR) > 1)
-	return (deleted || replaced) && (roomNeeded || now.Sub(o.Since) >= keepObsolete)
+	replaced := p != nil && (len(without(without(p.Replicas, p.Adding), p.ISR)) == 0 || spaceNeeded && len(p.ISR) > 1)
+	return (deleted || replaced) && (spaceNeeded || now.Sub(o.Since) >= keepObsolete)
 }
 
 func (l *Local) deleteObsolete(img *metadata.Image) {
-	roomNeeded, high := l.roomNeeded.Swap(false), map[string]bool{}
+	spaceNeeded, high := l.spaceNeeded.Swap(false), map[string]bool{}
 	for _, d := range l.dirs(false) {
 		high[d.path] = d.isHigh(l.Config.Int(highKey)) || l.Logs.Space(d.path).Full // a quota does not show in the free space
 	}
 	for _, o := range l.Logs.ObsoleteLogs() {
-		if !mayDelete(img, o, roomNeeded || high[o.Dir], l.Now()) {
+		if !mayDelete(img, o, spaceNeeded || high[o.Dir], l.Now()) {
 			continue
 		}
 		if deleted, err := l.Logs.DeleteObsolete(o); err != nil {

@@ -22,7 +22,7 @@ type placedLog struct {
 // dirMoves returns the logs to move out of the directories above the high mark, with their destinations.
 func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedLog) {
 	dirs = slices.Clone(dirs)
-	room := func(d *logDir) int64 { return d.roomBelow(d.mark(highPercent) - dirMarginPercent) }
+	freeBytes := func(d *logDir) int64 { return d.freeBytesBelow(d.mark(highPercent) - dirMarginPercent) }
 	logs = slices.SortedFunc(slices.Values(logs), func(a, b placedLog) int {
 		return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -33,12 +33,12 @@ func dirMoves(dirs []logDir, logs []placedLog, highPercent int) (moves []placedL
 		}
 		freed := int64(0) // not room for other logs yet
 		for _, log := range logs {
-			if log.dir != from.path || log.size == 0 || room(from)+freed >= 0 {
+			if log.dir != from.path || log.size == 0 || freeBytes(from)+freed >= 0 {
 				continue
 			}
 			var to *logDir
 			for j := range dirs {
-				if d := &dirs[j]; d.takesLogs() && room(d) >= log.size && (to == nil || room(d) > room(to)) {
+				if d := &dirs[j]; d.takesLogs() && freeBytes(d) >= log.size && (to == nil || freeBytes(d) > freeBytes(to)) {
 					to = d
 				}
 			}
@@ -100,7 +100,7 @@ func (l *Local) outrun(moves []storage.MoveInfo) func(*storage.Log) bool {
 			grown[log.Dir()] += uncompacted(log)
 		}
 	}
-	endless := left > l.backlog && l.Now().Sub(l.began) >= targetPatience
+	endless := left > l.backlog && l.Now().Sub(l.began) >= targetTimeout
 	return func(log *storage.Log) bool {
 		space := l.Logs.Space(log.Dir())
 		return endless || uncompacted(log) > 0 && 2*grown[log.Dir()] > space.FreeBytes-space.ReserveBytes
@@ -141,7 +141,7 @@ func (l *Local) cancelMoves(ctx context.Context, dirs []logDir) {
 		}
 		needed := promised[m.Dir] + max(0, log.Size()-m.Size)
 		fit := slices.ContainsFunc(dirs, func(d logDir) bool {
-			return d.path == m.Dir && d.takesLogs() && needed <= d.roomBelow(d.mark(highPercent))
+			return d.path == m.Dir && d.takesLogs() && needed <= d.freeBytesBelow(d.mark(highPercent))
 		})
 		if fit && m.Automatic && isOutrun(log) {
 			l.noteTooSlow(m.TopicPartition)

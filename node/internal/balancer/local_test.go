@@ -261,7 +261,7 @@ func TestAMoveBetweenDirectoriesThatProducersOutrunIsLeftToOtherBrokers(t *testi
 				bytes int
 				after time.Duration
 				moves bool
-			}{{1, 0, true}, {1000, 0, true}, {60_000, 0, !compact}, {1, targetPatience, false}, {1, afterShed, false}} {
+			}{{1, 0, true}, {1000, 0, true}, {60_000, 0, !compact}, {1, targetTimeout, false}, {1, afterShed, false}} {
 				grow(t, log, step.bytes)
 				time.Sleep(step.after)
 				if l.tend(t.Context()); (l.Logs.Moves() != nil) != step.moves {

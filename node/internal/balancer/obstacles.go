@@ -31,8 +31,8 @@ func obstaclesOfWaitingMoves(h *history, s settings) (obstacles []balance.Obstac
 	return obstacles
 }
 
-// brokersThatNeedRoom returns the brokers that might take a replica which has to move, if they had more room.
-func brokersThatNeedRoom(img *metadata.Image, p *permits, obstacles []balance.Obstacle) (ids []int32) {
+// brokersThatNeedSpace returns the brokers that might take a replica that has to move, if they had more free space.
+func brokersThatNeedSpace(img *metadata.Image, p *permits, obstacles []balance.Obstacle) (ids []int32) {
 	candidates := slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !takesReplicas(b) })
 	for _, o := range obstacles {
 		t := img.Topic(o.Topic)
@@ -55,7 +55,7 @@ func brokersThatNeedRoom(img *metadata.Image, p *permits, obstacles []balance.Ob
 
 // nameObsoleteLogs says in the obstacles for lack of room where obsolete logs take some. A broker keeps those before a drain has
 // begun, and while their partitions have only one in-sync replica, so the choice is the operator's.
-func nameObsoleteLogs(img *metadata.Image, s *survey, obstacles []balance.Obstacle) {
+func nameObsoleteLogs(img *metadata.Image, s *brokerReports, obstacles []balance.Obstacle) {
 	holders := slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !isUp(b) || s.reports[b.ID].ObsoleteLogs == 0 })
 	for i, o := range obstacles {
 		replicas := img.Topic(o.Topic).Partitions[o.Partition].Replicas

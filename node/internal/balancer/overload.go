@@ -80,7 +80,7 @@ func findOverloads(h *history, p *permits, now time.Time) overloads {
 		}
 		first := healing
 		if !p.settings.rejectsProducers(t, part) {
-			if first = required; now.Sub(fell.at) < targetPatience {
+			if first = required; now.Sub(fell.at) < targetTimeout {
 				continue
 			}
 			if isDraining(h.img, fell.leader) {

@@ -30,7 +30,7 @@ type settings struct {
 	mode                   string
 	paused, deletionPaused bool
 	ignoreDifferences      bool
-	healAfter, settle      time.Duration
+	healAfter, minUptime   time.Duration
 	throttle               int64
 	highPercent            int
 	// minISR returns the min.insync.replicas of a topic.
@@ -48,7 +48,7 @@ func settingsOf(v *config.Values) settings {
 	return settings{
 		minISR: minISR,
 		mode:   v.String(modeKey), paused: v.Bool(pausedKey), deletionPaused: v.Bool("log.deletion.paused"),
-		healAfter: v.Duration("balancer.heal.after.ms"), settle: v.Duration("balancer.settle.ms"),
+		healAfter: v.Duration("balancer.heal.after.ms"), minUptime: v.Duration("balancer.settle.ms"),
 		throttle: v.Int64(throttleKey), highPercent: v.Int(highKey), ignoreDifferences: v.Bool("balancer.ignore.differences"),
 	}
 }
@@ -115,9 +115,9 @@ type permits struct {
 	// unfreed has, for high brokers, the bytes of removed replicas that may still be on their disks.
 	unfreed map[int32]int64
 	// back are the brokers that get their healed replicas again.
-	back        []int32
-	likeness    *balance.Likeness
-	differences []balance.Difference
+	back               []int32
+	settingsComparison *balance.Likeness
+	differences        []balance.Difference
 	// healsAt is when the first replicas of a broker count as lost.
 	healsAt map[int32]time.Time
 	// until is when the permits change by the clock alone, or zero.
@@ -127,10 +127,10 @@ type permits struct {
 }
 
 // permitsAt decides when to heal and when to balance.
-func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
+func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) permits {
 	img := h.img
 	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent, IgnoreDifferences: s.ignoreDifferences}}
-	p.likeness, p.differences = h.compareBrokers()
+	p.settingsComparison, p.differences = h.compareBrokers()
 	raising := len(img.BalancerMemory().Factors) > 0
 	p.plans = p.stop == "" && (raising || s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
@@ -140,7 +140,7 @@ func permitsAt(h *history, reports *survey, s settings, now time.Time) permits {
 	}
 	if s.mode != balance.ModeOff && len(img.Brokers()) > 1 {
 		p.Space, p.Outage = true, h.outage
-		p.findTrouble(h, reports, now)
+		p.findProblems(h, reports, now)
 		if s.mode == balance.ModeFull || len(p.back) > 0 {
 			p.hold = p.whyNotEven(h, reports, now)
 			p.Return, p.Even = p.hold == "", p.hold == "" && s.mode == balance.ModeFull
@@ -162,10 +162,10 @@ func (p *permits) passed(at, now time.Time) bool {
 	return !at.After(now)
 }
 
-func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
+func (p *permits) findProblems(h *history, reports *brokerReports, now time.Time) {
 	p.healsAt, p.unfreed = map[int32]time.Time{}, map[int32]int64{}
 	// After a restart of the whole cluster, a broker that had been down before gets time to start with the others.
-	soonest := h.began.Add(min(p.settings.healAfter, p.settings.settle))
+	soonest := h.began.Add(min(p.settings.healAfter, p.settings.minUptime))
 	due := func(id int32, since time.Time, lost *[]int32) {
 		if since.IsZero() {
 			return
@@ -211,7 +211,7 @@ func (p *permits) findTrouble(h *history, reports *survey, now time.Time) {
 
 // noteHigh lets replicas leave a broker above its high mark, once its disks show what earlier moves have freed. A full broker rejects
 // producers meanwhile, so there an estimate has to do.
-func (p *permits) noteHigh(b *metadata.Broker, was *brokerHistory, reports *survey, now time.Time) {
+func (p *permits) noteHigh(b *metadata.Broker, was *brokerHistory, reports *brokerReports, now time.Time) {
 	if !p.passed(was.shed.Add(afterShed), now) {
 		if !isFull(b) {
 			return
@@ -254,7 +254,7 @@ func isOutage(img *metadata.Image) bool {
 }
 
 // whyNotEven says why the cluster is not to be evened out now, or "". Healed replicas return under the same conditions.
-func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string {
+func (p *permits) whyNotEven(h *history, reports *brokerReports, now time.Time) string {
 	h.img.TopicsFrom(cruiseControl, func(t *metadata.Topic) bool {
 		p.heldForGood = strings.HasPrefix(t.Name, cruiseControl)
 		return false
@@ -274,7 +274,7 @@ func (p *permits) whyNotEven(h *history, reports *survey, now time.Time) string 
 			return fmt.Sprintf("broker %d is in maintenance", b.ID)
 		case worst != metadata.Healthy && worst != metadata.DiskFull: // evening out relieves a full broker
 			return fmt.Sprintf("broker %d has replicas in the condition %q", b.ID, worst)
-		case !p.passed(was.since.Add(p.settings.settle), now):
+		case !p.passed(was.since.Add(p.settings.minUptime), now):
 			return fmt.Sprintf("broker %d has been up for less than balancer.settle.ms", b.ID)
 		case h.inCrashLoop(b.ID, now):
 			return fmt.Sprintf("broker %d is in a crash loop", b.ID)

@@ -86,7 +86,7 @@ func TestMovesYieldToAFollowerThatFallsBehind(t *testing.T) {
 	for name, tc := range map[string]struct {
 		hot   []int32
 		after time.Duration
-	}{"producers are rejected": {[]int32{1, 2}, 0}, "min.insync.replicas remain": {[]int32{1, 2, 4}, targetPatience}} {
+	}{"producers are rejected": {[]int32{1, 2}, 0}, "min.insync.replicas remain": {[]int32{1, 2, 4}, targetTimeout}} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 				running := func(want int) {
@@ -325,7 +325,7 @@ func TestADrainEndsThoughTheDrainedLeaderKeepsLosingItsFollower(t *testing.T) {
 		for range 5 {
 			w.lag(2, "hot")
 			w.drain(1)
-			w.pass(targetPatience + 5*time.Second)
+			w.pass(targetTimeout + 5*time.Second)
 			w.lag(2)
 			w.pass(5 * time.Second)
 		}

@@ -132,9 +132,9 @@ func (b *Balancer) execute(ctx context.Context, c command) (none response, _ err
 		return none, b.pause(ctx, c.Paused)
 	case c.Ask == askUnpin:
 		return none, b.unpin(ctx, c.Topic)
-	case c.Ask != askStatus && (time.Since(b.survey.sizesAt) >= busyInterval || !b.survey.covers(b.history.img)):
+	case c.Ask != askStatus && (time.Since(b.reports.sizesAt) >= busyInterval || !b.reports.covers(b.history.img)):
 		b.refresh(ctx, true)
-	case time.Since(b.survey.at) >= busyInterval:
+	case time.Since(b.reports.at) >= busyInterval:
 		b.refresh(ctx, false)
 	}
 	switch {
@@ -183,7 +183,7 @@ func (b *Balancer) unpin(ctx context.Context, topic string) error {
 func (b *Balancer) propose(now time.Time) *balance.Proposal {
 	s := b.permits.settings
 	s.mode = balance.ModeFull
-	p := permitsAt(b.history, b.survey, s, now)
+	p := permitsAt(b.history, b.reports, s, now)
 	p.Even, p.Return = true, true
 	result := balance.Plan(b.view(p, now), p.Settings)
 	return &balance.Proposal{
@@ -239,7 +239,7 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 	moves := slices.DeleteFunc(result.Moves, func(m balance.Move) bool {
 		return !slices.ContainsFunc(without(m.From, m.To), func(id int32) bool { return slices.Contains(brokers, id) })
 	})
-	nameObsoleteLogs(img, b.survey, lasting)
+	nameObsoleteLogs(img, b.reports, lasting)
 	check.Possible, check.Blocked, check.Obstacles = len(lasting) == 0, len(lasting)+len(passing), firstOf(append(lasting, passing...))
 	check.Bytes, check.SecondsLeft = bytesOf(moves), secondsForAll(img, b.permits.settings.throttle, moves)
 	return response{Drain: check}, nil

@@ -87,7 +87,7 @@ func runningLoads(h *history, p *permits) map[int32]load {
 
 // movesToStart takes the moves from a plan that can begin now. It drops the moves that no longer fit the cluster, and then says that
 // the plan is outdated. The rest reuses the queue's memory.
-func movesToStart(h *history, s *survey, p permits, queue []balance.Move, now time.Time) (starts []decision, rest []balance.Move, outdated bool) {
+func movesToStart(h *history, s *brokerReports, p permits, queue []balance.Move, now time.Time) (starts []decision, rest []balance.Move, outdated bool) {
 	loads := runningLoads(h, &p)
 	rest = queue[:0]
 	for _, m := range queue {
@@ -113,7 +113,7 @@ func movesToStart(h *history, s *survey, p permits, queue []balance.Move, now ti
 		joining, limit := without(m.To, m.From), limitReason(h.img, m.Reason, without(m.From, m.To))
 		size := m.Bytes / int64(max(len(joining), 1))
 		if !isCalm(h, part, u, joining, now) || slices.ContainsFunc(joining, func(id int32) bool {
-			return !s.hasRoomToStart(h.img, id, loads[id].left+size, limit, p.HighPercent)
+			return !s.hasSpaceToStart(h.img, id, loads[id].left+size, limit, p.HighPercent)
 		}) {
 			rest = append(rest, m)
 			continue
@@ -152,13 +152,13 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 	case balance.ForReturn:
 		return slices.ContainsFunc(leaving, returns)
 	}
-	return p.Even && !part.Pinned() && !p.likeness.Mixed(m.From)
+	return p.Even && !part.Pinned() && !p.settingsComparison.Mixed(m.From)
 }
 
 // suits says whether a broker is like those that have a partition, or need not be.
 func (p *permits) suits(broker int32, t *metadata.Topic, replicas []int32, reason balance.Reason) bool {
-	return p.likeness.Suits(broker, replicas) || (reason == balance.ForDrain || reason == balance.ForHealing || reason == balance.ForFactor) &&
-		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.likeness.MayReplaceInTopic(broker, id, replicas, t.Configs) }))
+	return p.settingsComparison.Suits(broker, replicas) || (reason == balance.ForDrain || reason == balance.ForHealing || reason == balance.ForFactor) &&
+		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.settingsComparison.MayReplaceInTopic(broker, id, replicas, t.Configs) }))
 }
 
 func isDraining(img *metadata.Image, broker int32) bool {

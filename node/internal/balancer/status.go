@@ -139,7 +139,7 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 
 // bytesOn is the size of a broker's replicas as a plan would count them, or 0 if no sizes are known.
 func (b *Balancer) bytesOn(broker int32) (bytes int64) {
-	for id, size := range b.survey.sizes {
+	for id, size := range b.reports.sizes {
 		if _, p := partitionOf(b.history.img, id); p != nil && slices.Contains(p.Replicas, broker) && !slices.Contains(p.Adding, broker) {
 			bytes += size
 		}
@@ -167,7 +167,7 @@ func (b *Balancer) brokerStatuses(s *balance.Status, now time.Time) map[int32]*b
 	s.Brokers = make([]balance.BrokerStatus, len(img.Brokers()))
 	byID := map[int32]*balance.BrokerStatus{}
 	for i, from := range img.Brokers() {
-		to, report := &s.Brokers[i], b.survey.reports[from.ID]
+		to, report := &s.Brokers[i], b.reports.reports[from.ID]
 		*to = balance.BrokerStatus{ID: from.ID, Rack: from.Rack, Mode: string(img.BrokerMode(from.ID)), Up: isUp(from), Replicas: img.ReplicaCount(from.ID), Bytes: report.Bytes}
 		to.Full, to.BytesDone, byID[from.ID] = isFull(from), b.history.done[from.ID], to
 		to.Condition = string(from.WorstCondition())
@@ -233,7 +233,7 @@ func (b *Balancer) whyNotFilled() (why string) {
 	}
 	fewest := all / max(len(img.Brokers()), 1)
 	for _, broker := range img.Brokers() {
-		space, count := b.survey.space(img, broker.ID, b.permits.HighPercent), img.ReplicaCount(broker.ID)
+		space, count := b.reports.space(img, broker.ID, b.permits.HighPercent), img.ReplicaCount(broker.ID)
 		limit := max(0, space.HighPercent-balance.MarginPercent)
 		if isUp(broker) && !broker.Cordoned && count < fewest && space.Capacity > 0 && space.UsedPercent() >= limit {
 			fewest, why = count, fmt.Sprintf("Broker %d gets no more replicas, because its disks are %d%% used. "+

@@ -13,7 +13,7 @@ const restAfterMove = 6 * time.Hour
 
 // view is the cluster as the planner sees it: as it will be when the running reassignments have ended.
 func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
-	h, s := b.history, b.survey
+	h, s := b.history, b.reports
 	c := balance.Cluster{Agreed: h.agreed}
 	index := map[int32]int{}
 	for _, from := range h.img.Brokers() {
@@ -70,7 +70,7 @@ func isLostCondition(d metadata.Degradation) bool { return !d.KeepsUp() && d != 
 func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata.PartitionID, now time.Time) balance.Partition {
 	h, from := b.history, t.Partitions[id.Partition]
 	p := balance.Partition{
-		Topic: t.Name, Number: id.Partition, Size: b.survey.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
+		Topic: t.Name, Number: id.Partition, Size: b.reports.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
 		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)), Avoid: h.avoids(id, now),
 		TopicConfigs: t.Configs,
 	}
@@ -78,7 +78,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 		if allowed.isLostReplica(h.img, id, from, broker) {
 			p.Lost = append(p.Lost, broker)
 		}
-		if b.survey.inHighDir[replicaID{id, broker}] {
+		if b.reports.inHighDir[replicaID{id, broker}] {
 			p.InHighDir = append(p.InHighDir, broker)
 		}
 	}

@@ -12,9 +12,10 @@ import (
 // records, and a broker takes directories with nearly the same room for equal. Without slack, a move would start and be cancelled in turns.
 const slackPercent = 2
 
-// hasRoomToStart says whether a broker can take some more bytes, which include what running moves have yet to copy to it. The broker
-// puts a new replica into the directory with the most room, and the running moves may all be in that directory.
-func (s *survey) hasRoomToStart(img *metadata.Image, broker int32, bytes int64, reason balance.Reason, highPercent int) bool {
+// hasSpaceToStart reports whether a broker can take some more bytes, which include what running moves have yet to copy to
+// it. The broker puts a new replica into the directory with the most free space, and the running moves may all be in that
+// directory.
+func (s *brokerReports) hasSpaceToStart(img *metadata.Image, broker int32, bytes int64, reason balance.Reason, highPercent int) bool {
 	b := s.space(img, broker, highPercent)
 	if b.Capacity == 0 {
 		return true
@@ -42,7 +43,7 @@ type diskID struct {
 }
 
 // diskOf returns the directory that a move is filling, if the broker has said so or has only one.
-func (s *survey) diskOf(r replicaID) (_ diskID, known bool) {
+func (s *brokerReports) diskOf(r replicaID) (_ diskID, known bool) {
 	disks := s.reports[r.broker].Disks
 	index, known := s.joiningDisks[r]
 	if len(disks) == 1 {
@@ -53,12 +54,12 @@ func (s *survey) diskOf(r replicaID) (_ diskID, known bool) {
 
 // overfilled returns the replicas that moves are adding and that no longer fit their directories. Moves that are nearest to their
 // ends get the room first.
-func overfilled(h *history, s *survey, highPercent int) map[replicaID]bool {
+func overfilled(h *history, s *brokerReports, highPercent int) map[replicaID]bool {
 	var filling []replicaID
 	for _, id := range h.moveIDs() {
 		_, part := partitionOf(h.img, id)
 		for _, broker := range h.moves[id].joining {
-			// A log that the last survey did not see may be older than the free space that it reported.
+			// A log that was not in the broker's last report may be older than the free space in that report.
 			if _, seen := s.joining[replicaID{id, broker}]; seen && part != nil && !slices.Contains(part.ISR, broker) {
 				filling = append(filling, replicaID{id, broker})
 			}
@@ -75,7 +76,7 @@ func overfilled(h *history, s *survey, highPercent int) map[replicaID]bool {
 		disk := s.disks(r.broker)[id.index]
 		move := h.moves[r.PartitionID]
 		limit := disk.limit(s.highPercent(h.img, r.broker, highPercent), limitReason(h.img, move.reason, move.leaving))
-		if over[r] = promised[id]+left(r) > disk.roomBelow(limit+slackPercent); !over[r] {
+		if over[r] = promised[id]+left(r) > disk.freeBytesBelow(limit+slackPercent); !over[r] {
 			promised[id] += left(r)
 		}
 	}

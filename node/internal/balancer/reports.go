@@ -78,8 +78,9 @@ func (d Disk) mark(highPercent int) int {
 	return max(1, min(highPercent, int(100-200*float64(d.Reserve)/float64(d.Capacity))))
 }
 
-// roomBelow is what the disk can take until a percentage of it is used. It is negative for a disk above that.
-func (d Disk) roomBelow(percent int) int64 {
+// freeBytesBelow returns how many bytes the disk can take until a percentage of it is used. The result is negative for a
+// fuller disk.
+func (d Disk) freeBytesBelow(percent int) int64 {
 	return int64(float64(d.Capacity)*float64(percent)/100) - (d.Capacity - d.Free)
 }
 
@@ -104,7 +105,7 @@ func (d Disk) bounded() Disk {
 }
 
 // highPercent is a broker's log.dir.high.percent.
-func (s *survey) highPercent(img *metadata.Image, broker int32, controllersPercent int) int {
+func (s *brokerReports) highPercent(img *metadata.Image, broker int32, controllersPercent int) int {
 	percent := cmp.Or(s.reports[broker].HighPercent, controllersPercent)
 	// The metadata has a change of the key before the broker reports it.
 	for _, name := range []string{"", strconv.Itoa(int(broker))} {
@@ -117,7 +118,7 @@ func (s *survey) highPercent(img *metadata.Image, broker int32, controllersPerce
 }
 
 // disks returns a broker's disks as they will be when all copies have ended, apart from those of reassignments.
-func (s *survey) disks(broker int32) []Disk {
+func (s *brokerReports) disks(broker int32) []Disk {
 	report := s.reports[broker]
 	disks := make([]Disk, len(report.Disks))
 	for i, d := range report.Disks {
@@ -128,7 +129,7 @@ func (s *survey) disks(broker int32) []Disk {
 }
 
 // space returns a broker's disks as the planner sees them. Cordoned directories give room only if there are no others.
-func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int) (b balance.Broker) {
+func (s *brokerReports) space(img *metadata.Image, broker int32, controllersPercent int) (b balance.Broker) {
 	disks, percent := s.disks(broker), s.highPercent(img, broker, controllersPercent)
 	var marks int64 // weighted by capacity
 	allCordoned := !slices.ContainsFunc(disks, func(d Disk) bool { return !d.Cordoned })
@@ -138,11 +139,11 @@ func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int
 		case d.Cordoned && !allCordoned:
 			b.CordonedCapacity += d.Capacity
 		default:
-			room := d.roomBelow(d.mark(percent))
-			if b.Capacity == 0 || room > b.LargestRoom {
-				b.LargestRoom, b.DrainRoom = room, cmp.Or(d.roomBelow(d.limit(percent, balance.ForDrain)), -1)
+			freeBytes := d.freeBytesBelow(d.mark(percent))
+			if b.Capacity == 0 || freeBytes > b.LargestRoom {
+				b.LargestRoom, b.DrainRoom = freeBytes, cmp.Or(d.freeBytesBelow(d.limit(percent, balance.ForDrain)), -1)
 			}
-			b.Capacity, b.Used, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, b.High || room < 0
+			b.Capacity, b.Used, b.High = b.Capacity+d.Capacity, b.Used+d.Capacity-d.Free, b.High || freeBytes < 0
 			marks += d.Capacity * int64(d.mark(percent))
 		}
 	}
@@ -152,12 +153,12 @@ func (s *survey) space(img *metadata.Image, broker int32, controllersPercent int
 	return b
 }
 
-// survey is what the brokers have reported.
-type survey struct {
+// brokerReports has what the brokers have reported.
+type brokerReports struct {
 	at, sizesAt time.Time
 	// reports has the last report of each broker, without its Logs.
 	reports map[int32]Report
-	// silent are the brokers that are up and did not answer, and old those that run an earlier version.
+	// silent are the brokers that are up and did not respond. old are the brokers that run an earlier version.
 	silent, old []int32
 	sizes       map[metadata.PartitionID]int64
 	// joining are the logs that reassignments are filling.
@@ -175,51 +176,51 @@ type replicaID struct {
 
 type logState struct{ size, end int64 }
 
-type answer struct {
+type reportResponse struct {
 	broker int32
 	report Report
 	err    error
 }
 
-func newSurvey() *survey {
-	return &survey{reports: map[int32]Report{}, sizes: map[metadata.PartitionID]int64{}}
+func newBrokerReports() *brokerReports {
+	return &brokerReports{reports: map[int32]Report{}, sizes: map[metadata.PartitionID]int64{}}
 }
 
-// askBrokers returns the answers that the brokers which are up give in time.
-func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request ReportRequest) map[int32]answer {
+// askBrokers returns the responses that arrive in time from the brokers that are up.
+func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request ReportRequest) map[int32]reportResponse {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	up := slices.DeleteFunc(slices.Clone(img.Brokers()), func(broker *metadata.Broker) bool { return !isUp(broker) })
-	arrivals := make(chan answer, len(up))
+	arrivals := make(chan reportResponse, len(up))
 	for _, broker := range up {
 		go func() { // not waited for: this broker's own disk may hang
-			a := answer{broker: broker.ID}
+			a := reportResponse{broker: broker.ID}
 			a.report, a.err = reportCall.Ask(ctx, b.Calls, broker.ID, request)
 			arrivals <- a
 		}()
 	}
-	answers := map[int32]answer{}
-	for len(answers) < len(up) && ctx.Err() == nil {
+	responses := map[int32]reportResponse{}
+	for len(responses) < len(up) && ctx.Err() == nil {
 		select {
 		case a := <-arrivals:
-			answers[a.broker] = a
+			responses[a.broker] = a
 		case <-ctx.Done():
 		}
 	}
-	return answers
+	return responses
 }
 
 // take replaces what the brokers have reported before. A partition that nobody reports keeps its size.
-func (s *survey) take(img *metadata.Image, answers map[int32]answer, now time.Time) {
+func (s *brokerReports) take(img *metadata.Image, responses map[int32]reportResponse, now time.Time) {
 	s.at, s.silent, s.old, s.joining, s.joiningDisks = now, nil, nil, map[replicaID]logState{}, map[replicaID]int{}
 	s.inHighDir = map[replicaID]bool{}
 	maps.DeleteFunc(s.reports, func(id int32, _ Report) bool { return img.Broker(id) == nil })
 	for _, b := range img.Brokers() {
-		switch a, answered := answers[b.ID]; {
+		switch a, responded := responses[b.ID]; {
 		case !isUp(b):
 		case errors.Is(a.err, rpc.ErrUnknownCall): // COMPAT(0.3)
 			s.old = append(s.old, b.ID)
-		case !answered || a.err != nil:
+		case !responded || a.err != nil:
 			s.silent = append(s.silent, b.ID)
 		default:
 			s.takeLogs(img, b.ID, a.report.Logs)
@@ -234,7 +235,7 @@ func (s *survey) take(img *metadata.Image, answers map[int32]answer, now time.Ti
 }
 
 // withBacklog adds Behind to Promised. For example, a broker that returns with an empty disk is about to fill that disk again.
-func (s *survey) withBacklog(r Report) Report {
+func (s *brokerReports) withBacklog(r Report) Report {
 	for text, logs := range r.Behind {
 		topic, err := metadata.ParseID(text)
 		if err != nil {
@@ -251,7 +252,7 @@ func (s *survey) withBacklog(r Report) Report {
 	return r
 }
 
-func (s *survey) takeLogs(img *metadata.Image, broker int32, byTopic map[string][][3]int64) {
+func (s *brokerReports) takeLogs(img *metadata.Image, broker int32, byTopic map[string][][3]int64) {
 	for text, logs := range byTopic {
 		topic, err := metadata.ParseID(text)
 		if err != nil {
@@ -273,7 +274,7 @@ func (s *survey) takeLogs(img *metadata.Image, broker int32, byTopic map[string]
 	}
 }
 
-func (s *survey) takeDisks(broker int32, r *Report) {
+func (s *brokerReports) takeDisks(broker int32, r *Report) {
 	for text, partitions := range r.InHighDir {
 		if topic, err := metadata.ParseID(text); err == nil {
 			for _, n := range partitions {
@@ -290,8 +291,8 @@ func (s *survey) takeDisks(broker int32, r *Report) {
 	}
 }
 
-// covers says whether all brokers that are up have answered the last survey.
-func (s *survey) covers(img *metadata.Image) bool {
+// covers reports whether all brokers that are up have responded to the last request for reports.
+func (s *brokerReports) covers(img *metadata.Image) bool {
 	return len(s.silent) == 0 && !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		_, reported := s.reports[b.ID]
 		return isUp(b) && !reported
@@ -299,7 +300,7 @@ func (s *survey) covers(img *metadata.Image) bool {
 }
 
 // sized is called after a take with all sizes, and forgets the partitions of deleted topics.
-func (s *survey) sized(img *metadata.Image) {
+func (s *brokerReports) sized(img *metadata.Image) {
 	s.sizesAt = s.at
 	maps.DeleteFunc(s.sizes, func(id metadata.PartitionID, _ int64) bool { return img.TopicByID(id.Topic) == nil })
 }

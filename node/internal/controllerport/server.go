@@ -24,8 +24,8 @@ import (
 // the metadata takes, many times over.
 const maxControllerRequest = 16 << 20
 
-// answerTimeout is what the other end gets to take an answer.
-const answerTimeout = 10 * time.Second
+// responseTimeout is how long the other end may take to read a response.
+const responseTimeout = 10 * time.Second
 
 // Server speaks Kafka's protocol at a controller's port. It handles the requests of other nodes
 // to the active controller, and the requests of tools that administer the cluster without
@@ -125,7 +125,7 @@ func (s *Server) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	for {
 		frame, err := ReadRequest(r)
-		if err != nil || c.SetWriteDeadline(time.Now().Add(answerTimeout)) != nil {
+		if err != nil || c.SetWriteDeadline(time.Now().Add(responseTimeout)) != nil {
 			return
 		}
 		if taken, err := client.logsInAgain(frame); err != nil {
@@ -136,31 +136,31 @@ func (s *Server) serve(c net.Conn) {
 		if isAbandoned(c, frame) {
 			return
 		}
-		answer, err := s.answer(client, frame)
+		response, err := s.handle(client, frame)
 		if err != nil {
 			return // what cannot be understood cannot be answered
 		}
-		if clientID, ok := s.authorizedOffer(frame, answer); ok && client.admitted != nil {
+		if clientID, ok := s.authorizedOffer(frame, response); ok && client.admitted != nil {
 			handedOver = s.offers.Keep(s.ctx, clientID, client.admitted)
 			return
 		}
-		if err := c.SetWriteDeadline(time.Now().Add(answerTimeout)); err != nil {
+		if err := c.SetWriteDeadline(time.Now().Add(responseTimeout)); err != nil {
 			return
 		}
-		if _, err := c.Write(answer); err != nil {
+		if _, err := c.Write(response); err != nil {
 			return
 		}
 	}
 }
 
-// authorizedOffer recognizes an offer that has passed the authorization of Envelope requests. answer begins with its size.
-func (s *Server) authorizedOffer(frame, answer []byte) (clientID string, ok bool) {
+// authorizedOffer recognizes an offer that has passed the authorization of Envelope requests. response begins with its size.
+func (s *Server) authorizedOffer(frame, response []byte) (clientID string, ok bool) {
 	h, _, err := protocol.ReadHeader(frame)
 	if err != nil || h.Key != int16(kmsg.Envelope) || !s.offers.IsOffer(h.ClientID) {
 		return "", false
 	}
 	var resp kmsg.EnvelopeResponse
-	_, err = protocol.ReadResponse(answer[4:], &resp)
+	_, err = protocol.ReadResponse(response[4:], &resp)
 	return h.ClientID, err == nil && resp.ErrorCode == 0
 }
 
@@ -190,7 +190,7 @@ func ReadRequest(r io.Reader) ([]byte, error) {
 
 var errNotServed = errors.New("not served by a controller")
 
-func (s *Server) answer(c *controllerClient, frame []byte) ([]byte, error) {
+func (s *Server) handle(c *controllerClient, frame []byte) ([]byte, error) {
 	h, body, err := protocol.ReadHeader(frame)
 	if err != nil {
 		return nil, err

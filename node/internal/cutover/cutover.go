@@ -35,8 +35,8 @@ import (
 var (
 	ownGroupsCall       = rpc.DefineAs[[]int32, []string](rpc.WrappedResult, "ownGroups")
 	ownTransactionsCall = rpc.DefineAs[[]int32, follow.Own](rpc.WrappedResult, "ownTransactions")
-	copyOffsetsCall     = rpc.DefineAs[copyQuestion, bool](rpc.WrappedResult, "copyOffsets")
-	lowerOffsetsCall    = rpc.DefineAs[lowerQuestion, int](rpc.WrappedResult, "lowerOffsets")
+	copyOffsetsCall     = rpc.DefineAs[copyRequest, bool](rpc.WrappedResult, "copyOffsets")
+	lowerOffsetsCall    = rpc.DefineAs[lowerRequest, int](rpc.WrappedResult, "lowerOffsets")
 	localGroupCall      = rpc.Define[localGroupRequest, follow.LocalGroup]("localGroup")
 )
 
@@ -146,30 +146,31 @@ func (c *Coordinators) ownTransactions(ctx context.Context, shards []int32) (own
 	return own, nil
 }
 
-// sleepersTimeout is how long a report waits for the shards.
-const sleepersTimeout = time.Second
+// standbyReportTimeout is how long a report waits for the shards.
+const standbyReportTimeout = time.Second
 
 // Sleepers implements follow.Coordinators.
 func (c *Coordinators) Sleepers(ctx context.Context) []follow.Sleeper {
-	ctx, cancel := context.WithTimeout(ctx, sleepersTimeout)
+	ctx, cancel := context.WithTimeout(ctx, standbyReportTimeout)
 	defer cancel()
 	img := c.Controller.Image()
 	return slices.Concat(
-		sleepersOf(ctx, c.Groups, img.Topic(metadata.OffsetsTopic)),
-		sleepersOf(ctx, c.Transactions, img.Topic(metadata.TransactionsTopic)),
-		sleepersOf(ctx, c.ShareStates, img.Topic(metadata.ShareStateTopic)),
+		standbyShardsOf(ctx, c.Groups, img.Topic(metadata.OffsetsTopic)),
+		standbyShardsOf(ctx, c.Transactions, img.Topic(metadata.TransactionsTopic)),
+		standbyShardsOf(ctx, c.ShareStates, img.Topic(metadata.ShareStateTopic)),
 	)
 }
 
-// sleepersOf reports on the shards of one coordinator. One that does not answer has replayed nothing.
-func sleepersOf[S keyed](ctx context.Context, r *runtime.Runtime[S], t *metadata.Topic) []follow.Sleeper {
+// standbyShardsOf reports on the standby shards of one coordinator. A shard that does not respond counts as having replayed
+// nothing.
+func standbyShardsOf[S keyed](ctx context.Context, r *runtime.Runtime[S], t *metadata.Topic) []follow.Sleeper {
 	if t == nil || t.Shards == 0 {
 		return nil
 	}
-	asleep := r.Sleepers()
-	out := make([]follow.Sleeper, len(asleep))
+	standby := r.Sleepers()
+	out := make([]follow.Sleeper, len(standby))
 	var calls sync.WaitGroup
-	for i, shard := range slices.Sorted(maps.Keys(asleep)) {
+	for i, shard := range slices.Sorted(maps.Keys(standby)) {
 		calls.Go(func() {
 			out[i], _ = reconcile.Look(ctx, r, shard, func(s S) follow.Sleeper {
 				report := misplaced(s.Keys(), t, shard)
@@ -183,7 +184,7 @@ func sleepersOf[S keyed](ctx context.Context, r *runtime.Runtime[S], t *metadata
 				return report
 			})
 			out[i].Topic, out[i].Partition = t.Name, shard
-			if err := asleep[shard].Err; err != nil {
+			if err := standby[shard].Err; err != nil {
 				out[i].Trouble = err.Error()
 			}
 		})

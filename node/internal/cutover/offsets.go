@@ -19,7 +19,7 @@ import (
 // offsetsAtOnce is about how many offsets one round of calls carries.
 const offsetsAtOnce = 20_000
 
-type copyQuestion struct {
+type copyRequest struct {
 	linkAt
 	Groups []follow.GroupOffsets `json:"Groups"`
 }
@@ -44,19 +44,19 @@ func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOff
 	img := c.Controller.Image()
 	topic := img.Topic(metadata.OffsetsTopic)
 	for len(groups) > 0 && topic != nil {
-		questions := map[int32]copyQuestion{}
+		requests := map[int32]copyRequest{}
 		for size := 0; len(groups) > 0 && size < offsetsAtOnce; groups = groups[1:] {
 			leader, _ := topic.LeaderOf(img.ShardIn(topic, groups[0].Group))
-			questions[leader] = copyQuestion{linkAt{Link: link.ID, Revision: img.ChangedAt()}, append(questions[leader].Groups, groups[0])}
+			requests[leader] = copyRequest{linkAt{Link: link.ID, Revision: img.ChangedAt()}, append(requests[leader].Groups, groups[0])}
 			size += 1 + len(groups[0].Offsets)
 		}
-		_, err := copyOffsetsCall.AskEach(ctx, c.Calls, questions)
+		_, err := copyOffsetsCall.AskEach(ctx, c.Calls, requests)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func (c *Coordinators) copyOffsets(ctx context.Context, q copyQuestion) (done bool, _ error) {
+func (c *Coordinators) copyOffsets(ctx context.Context, q copyRequest) (done bool, _ error) {
 	img, err := c.awaitLink(ctx, q.linkAt)
 	topic := img.Topic(metadata.OffsetsTopic)
 	if err != nil || topic == nil {
@@ -148,29 +148,29 @@ func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.Gr
 	return states, nil
 }
 
-type lowerQuestion struct {
+type lowerRequest struct {
 	linkAt
 	Groups []int32    `json:"Groups"`
 	Shares []int32    `json:"Shares"`
-	Starts shadowEnds `json:"Starts"`
-	Ends   shadowEnds `json:"Ends"`
+	Starts mirrorEnds `json:"Starts"`
+	Ends   mirrorEnds `json:"Ends"`
 }
 
 // lowerOffsets has all coordinators lower what lies beyond the ends, and counts that. They also raise what lies below the starts.
-func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, starts, ends shadowEnds) (lowered int, _ error) {
+func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, starts, ends mirrorEnds) (lowered int, _ error) {
 	groups, shares := reconcile.ShardsByLeader(img.Topic(metadata.OffsetsTopic)), reconcile.ShardsByLeader(img.Topic(metadata.ShareStateTopic))
-	questions := map[int32]lowerQuestion{}
+	requests := map[int32]lowerRequest{}
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(groups)), maps.Keys(shares)) {
-		questions[id] = lowerQuestion{linkIn(img), groups[id], shares[id], starts, ends}
+		requests[id] = lowerRequest{linkIn(img), groups[id], shares[id], starts, ends}
 	}
-	counts, err := lowerOffsetsCall.AskEach(ctx, c.Calls, questions)
+	counts, err := lowerOffsetsCall.AskEach(ctx, c.Calls, requests)
 	for _, count := range counts {
 		lowered += count
 	}
 	return lowered, err
 }
 
-func (c *Coordinators) lowerOffsetsHere(ctx context.Context, q lowerQuestion) (lowered int, _ error) {
+func (c *Coordinators) lowerOffsetsHere(ctx context.Context, q lowerRequest) (lowered int, _ error) {
 	img, err := c.awaitLink(ctx, q.linkAt)
 	if err != nil {
 		return 0, err
@@ -190,8 +190,8 @@ func (c *Coordinators) lowerOffsetsHere(ctx context.Context, q lowerQuestion) (l
 	shares, shareErr := changeShards(ctx, c, q.linkAt, c.ShareStates, q.Shares, func(int32) runtime.Handler[*share.Shard] {
 		return func(s *share.Shard, now time.Time, t runtime.Ticket) runtime.Result { return s.Lower(now, t, endOf) }
 	})
-	for _, answer := range slices.Concat(groups, shares) {
-		count, _ := answer.(int)
+	for _, response := range slices.Concat(groups, shares) {
+		count, _ := response.(int)
 		lowered += count
 	}
 	return lowered, errors.Join(groupErr, shareErr)

@@ -25,7 +25,7 @@ type groupsHere struct {
 	isShare, inGoneTopic map[string]bool
 }
 
-func (c *Coordinators) describeGroups(ctx context.Context, q copyQuestion, img *metadata.Image, topic *metadata.Topic) (groupsHere, error) {
+func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic) (groupsHere, error) {
 	type lists struct{ shares, inGoneTopics []string }
 	shards := map[int32]bool{}
 	for _, g := range q.Groups {
@@ -54,7 +54,7 @@ func (c *Coordinators) describeGroups(ctx context.Context, q copyQuestion, img *
 // deleteOutdated deletes the copies of groups that the source has deleted, or has created again with another type. It returns the groups
 // whose offsets are to be copied. A gone mirror topic keeps its offsets as it keeps its records, although the source deletes both.
 // So a deleted group with such offsets is returned as a group without offsets in the other topics.
-func (c *Coordinators) deleteOutdated(ctx context.Context, q copyQuestion, img *metadata.Image, topic *metadata.Topic) (kept []follow.GroupOffsets, _ error) {
+func (c *Coordinators) deleteOutdated(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic) (kept []follow.GroupOffsets, _ error) {
 	here, err := c.describeGroups(ctx, q, img, topic)
 	var outdated []follow.GroupOffsets
 	for _, g := range q.Groups {

@@ -13,17 +13,17 @@ import (
 // Settling goes in rounds, each at all brokers: collect the evidence, write the markers, tell the
 // coordinators, lower the offsets.
 
-// shadowEnds are the cuts of all shadows, by topic and partition.
-type shadowEnds = reconcile.Cuts
+// mirrorEnds has the cutover offsets of all mirror partitions, by topic and partition.
+type mirrorEnds = reconcile.Cuts
 
-func endsOf(img *metadata.Image, cuts []metadata.Cut) shadowEnds {
-	ends := shadowEnds{}
+func endsOf(img *metadata.Image, cutoverOffsets []metadata.Cut) mirrorEnds {
+	ends := mirrorEnds{}
 	for _, t := range img.Topics() {
 		if img.IsShadow(t) {
 			ends[t.Name] = make([]int64, t.Followed())
 		}
 	}
-	for _, c := range cuts {
+	for _, c := range cutoverOffsets {
 		if t := img.TopicByID(c.Topic); t != nil && int(c.Partition) < len(ends[t.Name]) {
 			ends[t.Name][c.Partition] = c.Offset
 		}
@@ -31,21 +31,21 @@ func endsOf(img *metadata.Image, cuts []metadata.Cut) shadowEnds {
 	return ends
 }
 
-func startsOf(img *metadata.Image, cuts []metadata.Cut) shadowEnds {
-	starts := make([]metadata.Cut, len(cuts))
-	for i, c := range cuts {
+func startsOf(img *metadata.Image, cutoverOffsets []metadata.Cut) mirrorEnds {
+	starts := make([]metadata.Cut, len(cutoverOffsets))
+	for i, c := range cutoverOffsets {
 		starts[i] = metadata.Cut{PartitionID: c.PartitionID, Offset: c.Start}
 	}
 	return endsOf(img, starts)
 }
 
 // Settle implements follow.Coordinators.
-func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted, lowered int, err error) {
+func (c *Coordinators) Settle(ctx context.Context, cutoverOffsets []metadata.Cut) (aborted, lowered int, err error) {
 	img := c.Controller.Image()
 	if l := img.Link(); l == nil || l.State != metadata.LinkSettling {
 		return 0, 0, errors.New("the cluster has no link that settles")
 	}
-	evidence, err := c.CollectEvidence(ctx, img, cuts)
+	evidence, err := c.CollectEvidence(ctx, img, cutoverOffsets)
 	if err != nil {
 		return 0, 0, fmt.Errorf("looking for open transactions: %w", err)
 	}
@@ -59,7 +59,7 @@ func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted
 		}
 	}
 	if l := img.Link(); l.HoldsGroups() && l.Switch.Now { // after an exact cut the offsets are as good as at the source
-		if lowered, err = c.lowerOffsets(ctx, img, startsOf(img, cuts), endsOf(img, cuts)); err != nil {
+		if lowered, err = c.lowerOffsets(ctx, img, startsOf(img, cutoverOffsets), endsOf(img, cutoverOffsets)); err != nil {
 			return aborted, lowered, fmt.Errorf("lowering offsets: %w", err)
 		}
 	}
@@ -67,6 +67,6 @@ func (c *Coordinators) Settle(ctx context.Context, cuts []metadata.Cut) (aborted
 }
 
 // CollectEvidence collects what the shadows and the coordinators' logs say about the transactions that are open.
-func (c *Coordinators) CollectEvidence(ctx context.Context, img *metadata.Image, cuts []metadata.Cut) (*txn.Evidence, error) {
-	return c.Reconciler.CollectEvidence(ctx, img, endsOf(img, cuts))
+func (c *Coordinators) CollectEvidence(ctx context.Context, img *metadata.Image, cutoverOffsets []metadata.Cut) (*txn.Evidence, error) {
+	return c.Reconciler.CollectEvidence(ctx, img, endsOf(img, cutoverOffsets))
 }

@@ -37,11 +37,11 @@ type incidentSum struct {
 	lasts, harms bool
 }
 
-func (e *exam) checkClients(answers []answer) {
+func (e *exam) checkClients(responses []nodeResponse) {
 	sums := map[incident.Incident]*incidentSum{}
 	var purged, deleted []string
 	viewer := e.Applications.Viewer(e.who)
-	for _, a := range answers {
+	for _, a := range responses {
 		purged = append(purged, a.Purged...)
 		deleted = append(deleted, a.Deleted...)
 		for _, in := range a.Incidents {

@@ -70,8 +70,8 @@ func Handle(calls *rpc.Router, doctor func() *Doctor) {
 	})
 }
 
-// answer is a node's report, with the bounds of how far its clock is ahead of this node's.
-type answer struct {
+// nodeResponse is a node's report, with the bounds of how far that node's clock is ahead of this node's clock.
+type nodeResponse struct {
 	nodeReport
 	id                    int32
 	err                   error
@@ -103,7 +103,7 @@ func (e *exam) askNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	ids := e.reachableNodes()
-	answers := make([]answer, len(ids))
+	responses := make([]nodeResponse, len(ids))
 	var calls sync.WaitGroup
 	for i, id := range ids {
 		calls.Go(func() {
@@ -112,12 +112,12 @@ func (e *exam) askNodes(ctx context.Context) {
 			if err == nil && r.Node != id {
 				err = errors.New("another node responds at its address")
 			}
-			answers[i] = answer{r, id, err, r.Ended.Sub(e.Now()), r.Began.Sub(sent)}
+			responses[i] = nodeResponse{r, id, err, r.Ended.Sub(e.Now()), r.Began.Sub(sent)}
 		})
 	}
 	calls.Wait()
 	versions := map[string][]int32{}
-	for _, a := range answers {
+	for _, a := range responses {
 		const rest = "Node %d, with its clients, groups and transactions: %s."
 		switch {
 		case a.err == nil:
@@ -138,10 +138,10 @@ func (e *exam) askNodes(ctx context.Context) {
 				cure("Check that the node runs and is not paused, and that the other nodes reach its advertised.listeners. See docs/emergencies/unreachable-node.md")
 		}
 	}
-	answers = slices.DeleteFunc(answers, func(a answer) bool { return a.err != nil })
+	responses = slices.DeleteFunc(responses, func(a nodeResponse) bool { return a.err != nil })
 	e.checkUpgrade(versions)
-	e.checkClocks(answers)
-	e.checkClients(answers)
+	e.checkClocks(responses)
+	e.checkClients(responses)
 }
 
 func (e *exam) checkUpgrade(versions map[string][]int32) {
@@ -163,11 +163,11 @@ func (e *exam) checkUpgrade(versions map[string][]int32) {
 }
 
 // checkClocks compares each clock with the median. A slow response widens the bounds, and so causes no finding.
-func (e *exam) checkClocks(answers []answer) {
+func (e *exam) checkClocks(responses []nodeResponse) {
 	const tolerance = 5 * time.Second
-	slices.SortStableFunc(answers, func(a, b answer) int { return cmp.Compare(a.leastAhead, b.leastAhead) })
-	for _, a := range answers {
-		median := answers[len(answers)/2]
+	slices.SortStableFunc(responses, func(a, b nodeResponse) int { return cmp.Compare(a.leastAhead, b.leastAhead) })
+	for _, a := range responses {
+		median := responses[len(responses)/2]
 		for direction, by := range map[string]time.Duration{"ahead of": a.leastAhead - median.mostAhead, "behind": median.leastAhead - a.mostAhead} {
 			if by > tolerance {
 				e.report(diagnosis.Warning, "clock", "The clock of node %d is %v %s that of node %d", a.id, rounded(by), direction, median.id).

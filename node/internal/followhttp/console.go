@@ -26,7 +26,7 @@ func (f Follow) LinkStatus(ctx context.Context, who console.Viewer) (*console.Li
 			return console.LinkTopic{Name: t.Name, LinkLag: console.LinkLag(t.Lag), Gone: t.Gone}
 		}),
 		Parts:     converted(s.Parts, func(p follow.Part) console.LinkPart { return console.LinkPart(p) }),
-		Troubles:  converted(s.Troubles, consoleTrouble),
+		Troubles:  converted(s.Troubles, consoleProblem),
 		Migration: consoleMigration(s.Migration),
 	}, nil
 }
@@ -47,15 +47,15 @@ func (f Follow) Strays(ctx context.Context, who console.Viewer, link string) ([]
 	if !f.MayWatch(who) {
 		return nil, nil, kerr.ClusterAuthorizationFailed
 	}
-	strays, err := f.Service.Strays(ctx, link, follow.StraysRequest{Allowed: f.mayHaveStrays(who, false)})
+	lateWrites, err := f.Service.Strays(ctx, link, follow.StraysRequest{Allowed: f.mayAccessLateWrites(who, false)})
 	if err != nil {
 		return nil, nil, err
 	}
-	records := converted(strays.Records, func(s follow.Stray) console.Stray { return console.Stray(s) })
-	return records, converted(troublesSeen(strays.Troubles, f.Seen(who)), consoleTrouble), nil
+	records := converted(lateWrites.Records, func(s follow.Stray) console.Stray { return console.Stray(s) })
+	return records, converted(problemsSeen(lateWrites.Troubles, f.Seen(who)), consoleProblem), nil
 }
 
-func consoleTrouble(t follow.Trouble) console.LinkTrouble { return console.LinkTrouble(t) }
+func consoleProblem(t follow.Trouble) console.LinkTrouble { return console.LinkTrouble(t) }
 
 func converted[A, B any](all []A, convert func(A) B) []B {
 	out := make([]B, len(all))

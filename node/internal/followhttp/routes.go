@@ -52,8 +52,8 @@ func (f Follow) Routes() map[string]http.Handler {
 		"POST /follow/{name}/switch":     adminhttp.Command(f.switchOver),
 		"POST /follow/{name}/forwarding": adminhttp.Command(f.setForwarding),
 		"POST /follow/{name}/move-group": adminhttp.Command(f.moveGroup),
-		"GET /follow/{name}/strays":      adminhttp.Command(f.strays),
-		"POST /follow/{name}/strays":     adminhttp.Command(f.strays),
+		"GET /follow/{name}/strays":      adminhttp.Command(f.lateWrites),
+		"POST /follow/{name}/strays":     adminhttp.Command(f.lateWrites),
 	}
 }
 
@@ -98,10 +98,10 @@ func statusSeen(s follow.Status, sees func(topic string) bool) follow.Status {
 		return s
 	}
 	s.Migration = migrationSeen(s.Migration, sees)
-	topics, troubles := len(s.Topics), len(s.Troubles)
+	topics, problems := len(s.Topics), len(s.Troubles)
 	s.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t follow.TopicStatus) bool { return !sees(t.Name) })
-	s.Troubles = troublesSeen(s.Troubles, sees)
-	if len(s.Topics) == topics && len(s.Troubles) == troubles {
+	s.Troubles = problemsSeen(s.Troubles, sees)
+	if len(s.Topics) == topics && len(s.Troubles) == problems {
 		return s
 	}
 	// These sentences may name any topic.
@@ -135,7 +135,7 @@ func migrationSeen(m *follow.Migration, sees func(topic string) bool) *follow.Mi
 	return &seen
 }
 
-func troublesSeen(all []follow.Trouble, sees func(topic string) bool) []follow.Trouble {
+func problemsSeen(all []follow.Trouble, sees func(topic string) bool) []follow.Trouble {
 	return slices.DeleteFunc(slices.Clone(all), func(t follow.Trouble) bool { return sees != nil && t.Topic != "" && !sees(t.Topic) })
 }
 
@@ -190,25 +190,26 @@ func (f Follow) switchOver(r *http.Request, _ auth.Requester) (any, error) {
 	return f.Service.Switch(r.Context(), r.PathValue("name"), req)
 }
 
-// strays writes them if the method is POST, whatever the body says.
-func (f Follow) strays(r *http.Request, who auth.Requester) (any, error) {
+// lateWrites lists the late writes. It appends them if the method is POST, whatever the body says.
+func (f Follow) lateWrites(r *http.Request, who auth.Requester) (any, error) {
 	var req follow.StraysRequest
 	if err := readFollow(r, &req); err != nil {
 		return nil, err
 	}
 	req.Write = r.Method == http.MethodPost
-	req.Allowed = f.mayHaveStrays(who, req.Write)
-	strays, err := f.Service.Strays(r.Context(), r.PathValue("name"), req)
+	req.Allowed = f.mayAccessLateWrites(who, req.Write)
+	lateWrites, err := f.Service.Strays(r.Context(), r.PathValue("name"), req)
 	if err != nil {
 		return nil, err
 	}
-	seen := *strays
-	seen.Troubles = troublesSeen(strays.Troubles, f.Seen(who))
+	seen := *lateWrites
+	seen.Troubles = problemsSeen(lateWrites.Troubles, f.Seen(who))
 	return seen, nil
 }
 
-// mayHaveStrays says of each topic whether somebody may read its strays, or also write them.
-func (f Follow) mayHaveStrays(who auth.Requester, write bool) func(topic string) bool {
+// mayAccessLateWrites reports for each topic whether the requester may read its late writes and, with write, also append
+// them.
+func (f Follow) mayAccessLateWrites(who auth.Requester, write bool) func(topic string) bool {
 	return func(topic string) bool {
 		return f.Gate.Allows(who, followRequest, metadata.ACLRead, metadata.ACLTopic, topic) &&
 			(!write || f.Gate.AllowsProduce(who, followRequest, topic))

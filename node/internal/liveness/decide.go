@@ -49,8 +49,8 @@ type member struct {
 	stalledFor time.Duration
 	// failedFor is the age of the mark.
 	failedFor time.Duration
-	// soundFor is for how long the member has responded and had no broken link.
-	soundFor time.Duration
+	// healthyFor is how long the member has been responding without a broken link.
+	healthyFor time.Duration
 	// relapses counts how often the member was degraded again soon after it had recovered.
 	relapses int
 }
@@ -204,7 +204,7 @@ func nextRecovery(v *view) decision {
 				return decision{markDegraded, m.id, reasonNeeded}
 			}
 			return decision{clearFailed, m.id, reasonNeeded}
-		case m.degraded && m.soundFor >= hold(m.relapses):
+		case m.degraded && m.healthyFor >= hold(m.relapses):
 			return decision{clearDegraded, m.id, reasonResponds}
 		}
 	}

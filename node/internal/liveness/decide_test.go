@@ -54,7 +54,7 @@ func randomView(r *rand.Rand) *view {
 	for id := range n {
 		m := member{
 			id: id, rack: racks[r.IntN(len(racks))], broker: id != v.controller || sometimes(2), limit: time.Duration(1+r.IntN(2)) * time.Second,
-			watched: v.self == v.controller || id == v.controller, responses: r.IntN(20), soundFor: time.Duration(r.IntN(35)) * time.Second,
+			watched: v.self == v.controller || id == v.controller, responses: r.IntN(20), healthyFor: time.Duration(r.IntN(35)) * time.Second,
 		}
 		m.failed, m.degraded, m.diskStalled = m.broker && sometimes(8), m.broker && sometimes(10), sometimes(20)
 		m.failedFor, m.holdsUp, m.takesPart = time.Duration(r.IntN(12))*time.Second, sometimes(2), m.watched && !sometimes(6)
@@ -127,7 +127,7 @@ func apply(v *view, d decision) (wrong string) {
 			return "the broker has not recovered"
 		}
 	case markDegraded:
-		m.degraded, m.soundFor = true, 0
+		m.degraded, m.healthyFor = true, 0
 		hasLink := slices.ContainsFunc(v.links, func(l link) bool { return l.from == m.id || l.to == m.id })
 		switch {
 		case !v.canDegrade || !m.broker:
@@ -141,7 +141,7 @@ func apply(v *view, d decision) (wrong string) {
 		if d.reason == reasonMoved && slices.ContainsFunc(v.links, unexplained) {
 			return "a link is left without a marked end"
 		}
-		if d.reason != reasonMoved && m.soundFor < firstHold {
+		if d.reason != reasonMoved && m.healthyFor < firstHold {
 			return "too soon"
 		}
 	case resign:

@@ -5,16 +5,17 @@
 // [Monitor] notices the failures that close no connection. The controller sends heartbeats to each
 // broker, and the standby controllers send heartbeats to the controller:
 //
-//	monitor.go    one beat: whom to watch, sending heartbeats, asking second observers
-//	messages.go   the two calls between nodes, and their responses
-//	silence.go    how long a node has been silent, and its adaptive limit (pure)
-//	observers.go  the choice of second observers (pure)
-//	decide.go     what follows from the observations (pure)
-//	links.go      which end of a broken link is marked, and when the controller resigns (pure); link_reports.go finds those links
-//	carry_out.go  writes a decision to the metadata
-//	self.go       what a node observes of itself: whether it may have been declared failed, and a watch that lags
-//	conduct.go    what a broker then does with writes and clients (pure)
-//	standstill.go when a broker that still hears some nodes sends its producers away (pure)
+//	monitor.go           one beat: whom to watch, sending heartbeats, asking second observers
+//	messages.go          the two calls between nodes, and their responses
+//	silence.go           how long a node has been silent, and its adaptive limit (pure)
+//	observers.go         the choice of second observers (pure)
+//	decide.go            what follows from the observations (pure)
+//	links.go             which end of a broken link is marked, and when the controller resigns (pure);
+//	                     link_reports.go finds those links
+//	carry_out.go         writes a decision to the metadata
+//	self.go              what a node observes of itself: whether it may have been declared failed, and a watch that lags
+//	isolation_policy.go  what a broker then does with writes and clients (pure)
+//	standstill.go        when a broker that still hears some nodes sends its producers away (pure)
 //
 // Heartbeats go out every 100 ms, or every 250 ms in a cluster of more than 100 brokers. They are requests between nodes like
 // any other, and touch neither a disk nor etcd. When a node has been silent for half of its limit, two second observers try to

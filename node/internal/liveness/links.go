@@ -34,8 +34,8 @@ func (v *view) hasLink(id int32) bool {
 	return slices.ContainsFunc(v.links, func(l link) bool { return l.touches(id) })
 }
 
-// nobody is no node's id.
-const nobody = -1
+// noNode is the id of no node.
+const noNode = -1
 
 // canUnmark says whether the links of a marked broker are also explained by the other marks, and by a mark on next.
 func (v *view) canUnmark(m *member, next int32) bool {
@@ -44,8 +44,8 @@ func (v *view) canUnmark(m *member, next int32) bool {
 	})
 }
 
-// hasRoomToMark says whether a third of the brokers at most stay marked if a broker is marked.
-func (v *view) hasRoomToMark(id int32) bool {
+// mayMark reports whether at most a third of the brokers stay marked if this broker is marked.
+func (v *view) mayMark(id int32) bool {
 	marks := v.count((*member).isMarked)
 	return marks < v.third() || marks == v.third() && v.count(func(m *member) bool { return v.canUnmark(m, id) }) > 0
 }
@@ -62,7 +62,7 @@ func (v *view) markedInPlaceOf(id int32) int {
 // nextNeedlessMark ends a mark that has moved to the other end of its links, or whose links work while another broker needs its place.
 func nextNeedlessMark(v *view) decision {
 	for i := range v.members {
-		if m := &v.members[i]; v.canUnmark(m, nobody) && (v.hasLink(m.id) && !m.inherited || v.count((*member).isMarked) > v.third()) {
+		if m := &v.members[i]; v.canUnmark(m, noNode) && (v.hasLink(m.id) && !m.inherited || v.count((*member).isMarked) > v.third()) {
 			return decision{clearDegraded, m.id, reasonMoved}
 		}
 	}
@@ -102,7 +102,7 @@ func nextDegraded(v *view) decision {
 	broken, most := v.unexplainedLinks(), 0
 	for i := range v.members { // ascending ids
 		m := &v.members[i]
-		if !m.broker || broken[m.id] == 0 || !v.hasRoomToMark(m.id) {
+		if !m.broker || broken[m.id] == 0 || !v.mayMark(m.id) {
 			continue
 		}
 		score := 4 * (broken[m.id] + v.markedInPlaceOf(m.id))

@@ -23,8 +23,8 @@ type identity struct {
 	Incarnation metadata.ID `json:"incarnation"`
 }
 
-// news is what a node tells another of its own metadata.
-type news struct {
+// metadataStatus is what a node tells another node about its own metadata.
+type metadataStatus struct {
 	// Revision is that of the last change.
 	Revision int64 `json:"revision,omitempty"`
 	// FailedAt is a revision at which the other node is declared failed or fenced, or 0.
@@ -34,7 +34,7 @@ type news struct {
 type heartbeat struct {
 	From identity `json:"from"`
 	To   identity `json:"to"`
-	news
+	metadataStatus
 	// Fence names the controller's election, and LimitMs is the silence that the sender tolerates. Both
 	// are 0 if the sender does not decide about the receiver.
 	Fence   int64 `json:"fence,omitempty"`
@@ -47,7 +47,7 @@ type heartbeat struct {
 type heartbeatResponse struct {
 	// Stranger says that another process is at the address.
 	Stranger bool `json:"stranger,omitempty"`
-	news
+	metadataStatus
 	// Clock is the age of the responding process. It is 0 if the process does not take part.
 	Clock time.Duration `json:"clock,omitempty"`
 	// Pause is the longest time for which the process has recently stood still.
@@ -72,16 +72,16 @@ type report struct {
 
 // Register adds the handlers of the detector's calls. They use no disk and no lock of a partition.
 func (m *Monitor) Register(calls *rpc.Router) {
-	heartbeatCall.Handle(calls, rpc.Infallible(m.answerHeartbeat))
+	heartbeatCall.Handle(calls, rpc.Infallible(m.handleHeartbeat))
 	observeCall.Handle(calls, rpc.Infallible(m.observe))
 }
 
-func (m *Monitor) answerHeartbeat(_ context.Context, h heartbeat) heartbeatResponse {
+func (m *Monitor) handleHeartbeat(_ context.Context, h heartbeat) heartbeatResponse {
 	if h.To != m.self {
 		return heartbeatResponse{Stranger: true}
 	}
 	t, img := m.timing(), m.o.Controller.Image()
-	r := heartbeatResponse{news: m.newsFor(img, h.From)}
+	r := heartbeatResponse{metadataStatus: m.metadataStatusFor(img, h.From)}
 	if t.timeout == 0 {
 		return r
 	}
@@ -91,15 +91,15 @@ func (m *Monitor) answerHeartbeat(_ context.Context, h heartbeat) heartbeatRespo
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.own.heard(h.news)
+	m.own.heard(h.metadataStatus)
 	m.own.watchedBy(h, r.Clock, img.ControllerID() == m.self.ID)
 	m.publish(img)
 	r.Pause = m.lateness.recentPause()
 	return r
 }
 
-func (m *Monitor) newsFor(img *metadata.Image, other identity) news {
-	n := news{Revision: img.ChangedAt()}
+func (m *Monitor) metadataStatusFor(img *metadata.Image, other identity) metadataStatus {
+	n := metadataStatus{Revision: img.ChangedAt()}
 	if b := img.Broker(other.ID); b != nil && b.Incarnation == other.Incarnation && (b.Failed || b.Fenced) {
 		n.FailedAt = b.Revision
 	}
@@ -109,8 +109,8 @@ func (m *Monitor) newsFor(img *metadata.Image, other identity) news {
 // exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too. COMPAT(0.3)
 func (m *Monitor) exchange(ctx context.Context, h heartbeat) (r heartbeatResponse, responded bool) {
 	r, err := heartbeatCall.Ask(ctx, m.o.Calls, h.To.ID, h)
-	var refusal *kerr.Error
-	return r, err == nil && !r.Stranger || errors.As(err, &refusal)
+	var rejection *kerr.Error
+	return r, err == nil && !r.Stranger || errors.As(err, &rejection)
 }
 
 // observeSteps divides a second observer's wait, so that its own pause counts as one step at most.
@@ -127,7 +127,7 @@ func (m *Monitor) observe(ctx context.Context, q observeRequest) report {
 	defer stop()
 	heard := make(chan bool, 1)
 	go func() {
-		h := heartbeat{From: m.self, To: q.Process, news: m.newsFor(img, q.Process)}
+		h := heartbeat{From: m.self, To: q.Process, metadataStatus: m.metadataStatusFor(img, q.Process)}
 		for {
 			if _, ok := m.exchange(trying, h); ok || backoff.Sleep(trying, step) != nil {
 				heard <- ok

@@ -94,8 +94,8 @@ type target struct {
 	// askAt is the length of the silence from which the second observers are asked again.
 	askAt time.Duration
 
-	stalledFor, failedFor, soundFor time.Duration
-	relapses                        int
+	stalledFor, failedFor, healthyFor time.Duration
+	relapses                          int
 	// markedHere says that this node has marked the target as degraded.
 	markedHere bool
 	// relapseUntil is until when, on the clock of the silence, a new mark as degraded is a relapse.
@@ -237,7 +237,7 @@ func (m *Monitor) send(ctx context.Context, img *metadata.Image, t timing, x *ta
 		return
 	}
 	x.sending = true
-	h, limit, sent := heartbeat{From: m.self, To: x.identity, news: m.newsFor(img, x.identity)}, x.limit(t), m.clock()
+	h, limit, sent := heartbeat{From: m.self, To: x.identity, metadataStatus: m.metadataStatusFor(img, x.identity)}, x.limit(t), m.clock()
 	if x.judged {
 		h.Fence, h.LimitMs, h.Echo = img.ControllerFence(), limit.Milliseconds(), x.last.Clock
 	}
@@ -263,7 +263,7 @@ func (m *Monitor) send(ctx context.Context, img *metadata.Image, t timing, x *ta
 				Msg("a node has paused; the failure detector now waits longer for this node")
 		}
 		x.last, x.confirmed, x.reports, x.askAt = r, sent, nil, 0
-		m.own.heard(r.news)
+		m.own.heard(r.metadataStatus)
 	})
 }
 
@@ -364,10 +364,10 @@ func (m *Monitor) look(img *metadata.Image, t timing, d time.Duration) *view {
 		n := &v.members[i]
 		if x := m.targetOf(img, n.id); x != nil {
 			broken := slices.ContainsFunc(v.links, func(l link) bool { return l.touches(n.id) && !l.mayWork })
-			x.failedFor, x.soundFor = grown(x.failedFor, d, n.failed), grown(x.soundFor, d, n.degraded && !broken && !n.overdue())
+			x.failedFor, x.healthyFor = grown(x.failedFor, d, n.failed), grown(x.healthyFor, d, n.degraded && !broken && !n.overdue())
 			// The search takes long with many partitions, so it is repeated only once in each timeout.
 			n.holdsUp = x.failedFor >= t.session && (n.degraded || x.failedFor%t.timeout < d) && metadata.WaitsForBroker(img, n.id)
-			n.failedFor, n.soundFor = x.failedFor, x.soundFor
+			n.failedFor, n.healthyFor = x.failedFor, x.healthyFor
 		}
 	}
 	return v

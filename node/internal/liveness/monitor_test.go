@@ -397,7 +397,7 @@ func TestOldHeartbeatProvesNothing(t *testing.T) {
 		old := heartbeat{From: c.nodes[1].m.self, To: m.self, Fence: c.image().ControllerFence(), LimitMs: 1000, Echo: m.clock()}
 		c.lose(3)
 		time.Sleep(3 * time.Second)
-		if m.answerHeartbeat(t.Context(), old); !m.mayBeFailed() {
+		if m.handleHeartbeat(t.Context(), old); !m.mayBeFailed() {
 			t.Error("the broker trusts its leadership")
 		}
 	})

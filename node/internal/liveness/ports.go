@@ -70,9 +70,9 @@ type process struct {
 const (
 	dialTimeout = time.Second
 	retryPause  = time.Second
-	// A port counts as closed when this many attempts in a row were refused.
-	refusals       = 3
-	refusalPause   = 20 * time.Millisecond
+	// A port counts as closed when this many consecutive connections were refused.
+	failedDials    = 3
+	dialPause      = 20 * time.Millisecond
 	unreachedPause = 400 * time.Millisecond
 	// maxDeclared bounds what is remembered.
 	maxDeclared = 1000
@@ -172,7 +172,7 @@ func (d *PortWatch) watch(ctx context.Context, p process) {
 		if ctx.Err() != nil {
 			return
 		}
-		pause := refusalPause
+		pause := dialPause
 		if !reached {
 			if d.isDeclared(p.incarnation) {
 				_ = d.sleep(ctx, retryPause)
@@ -180,8 +180,8 @@ func (d *PortWatch) watch(ctx context.Context, p process) {
 			}
 			pause = unreachedPause
 		}
-		if !d.refused(ctx, p.address, pause) {
-			_ = d.sleep(ctx, refusalPause)
+		if !d.isClosed(ctx, p.address, pause) {
+			_ = d.sleep(ctx, dialPause)
 			continue
 		}
 		d.Log.Warn().Int32("node", p.id).Str("address", p.address).Msg("the process is gone; ending its session")
@@ -284,9 +284,9 @@ func (d *PortWatch) hold(ctx context.Context, p process) bool {
 	}
 }
 
-// refused says whether nobody listens at an address.
-func (d *PortWatch) refused(ctx context.Context, address string, pause time.Duration) bool {
-	for n := range refusals {
+// isClosed reports whether no process listens at an address.
+func (d *PortWatch) isClosed(ctx context.Context, address string, pause time.Duration) bool {
+	for n := range failedDials {
 		if n > 0 && d.sleep(ctx, pause) != nil {
 			return false
 		}

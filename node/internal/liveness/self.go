@@ -29,7 +29,7 @@ type ownState struct {
 }
 
 // heard takes note of any message of another node.
-func (s *ownState) heard(n news) {
+func (s *ownState) heard(n metadataStatus) {
 	s.quiet, s.failedAt, s.lag.heard = 0, max(s.failedAt, n.FailedAt), max(s.lag.heard, n.Revision)
 }
 
@@ -125,7 +125,7 @@ func (m *Monitor) observeSelf(img *metadata.Image, t timing, d time.Duration) {
 	}
 	v := &selfView{
 		timing: t, sessionLost: m.o.Controller.Isolated(), mayBeFailed: mayBeFailed, fencedBeats: s.behind,
-		missesController: controllerOf(img) != m.self && s.overdue(m.clock()), hearsNobody: s.fence != 0 && s.quiet >= s.limit,
+		missesController: controllerOf(img) != m.self && s.overdue(m.clock()), hearsNoNode: s.fence != 0 && s.quiet >= s.limit,
 	}
 	if s.lag.beats > 0 && m.o.DiskStalled() {
 		v.stalledBeats = s.lag.beats
@@ -133,7 +133,7 @@ func (m *Monitor) observeSelf(img *metadata.Image, t timing, d time.Duration) {
 	s.standstill.beat(d, mayBeFailed || t.timeout > 0 && v.sessionLost, m.o.Commits)
 	v.standstill, v.longestStandstill = s.standstill.length, s.standstill.longest
 	before := m.selfView.Swap(v)
-	if now := v.conduct(); now != before.conduct() {
+	if now := v.isolationPolicy(); now != before.isolationPolicy() {
 		m.o.Changed(now)
 	}
 	if mayBeFailed && !before.mayBeFailed {
@@ -143,8 +143,8 @@ func (m *Monitor) observeSelf(img *metadata.Image, t timing, d time.Duration) {
 	}
 }
 
-// firstPatience is for how many beats a node's metadata may stand behind that of another node.
-const firstPatience = 2
+// toleratedLagBeats is the number of heartbeats for which a node's metadata may lag behind that of another node.
+const toleratedLagBeats = 2
 
 // lag notices a watch that hangs at a frozen member of the store.
 type lag struct {
@@ -162,5 +162,5 @@ func (l *lag) beat(own int64) (reopen bool) {
 		return false
 	}
 	l.beats++
-	return l.beats >= firstPatience && l.beats&(l.beats-1) == 0
+	return l.beats >= toleratedLagBeats && l.beats&(l.beats-1) == 0
 }

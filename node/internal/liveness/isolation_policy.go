@@ -39,8 +39,9 @@ type selfView struct {
 	timing
 	// sessionLost says that the node has no session with the metadata store, and mayBeFailed is Monitor.mayBeFailed.
 	sessionLost, mayBeFailed bool
-	// missesController says that the controller's heartbeats are late, and hearsNobody that no node was heard for the limit.
-	missesController, hearsNobody bool
+	// missesController says that the controller's heartbeats are late. hearsNoNode says that no node has been heard from
+	// within the time limit.
+	missesController, hearsNoNode bool
 	// fencedBeats is for how long other nodes have known this broker as fenced, while its own metadata has not shown that.
 	fencedBeats int
 	// stalledBeats is for how long the metadata has stood behind that of other nodes, if a log directory hangs.
@@ -53,9 +54,9 @@ type selfView struct {
 // catchUpBeats is how long a node's metadata may stay behind before the node sends all clients away.
 const catchUpBeats = 3
 
-// conduct is the only place that turns these observations into behavior.
-func (v selfView) conduct() (c Conduct) {
-	alone := v.mayBeFailed && v.hearsNobody
+// isolationPolicy is the only place that turns these observations into behavior.
+func (v selfView) isolationPolicy() (c Conduct) {
+	alone := v.mayBeFailed && v.hearsNoNode
 	switch {
 	case !v.sessionLost && !v.mayBeFailed:
 	case alone, v.longestStandstill >= v.session:
@@ -79,5 +80,5 @@ func (v selfView) conduct() (c Conduct) {
 func (m *Monitor) Conduct() Conduct {
 	v := *m.selfView.Load()
 	v.sessionLost, v.mayBeFailed = m.o.Controller.Isolated(), m.mayBeFailed()
-	return v.conduct()
+	return v.isolationPolicy()
 }

@@ -16,8 +16,8 @@ func (c Authorizer) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c Authorizer) Collect(ch chan<- prometheus.Metric) {
 	allowed, denied := c.Of.Counts()
-	answers := service.Desc("authorizations_total", "Authorization checks, by result: allowed or denied.", "answer")
-	ch <- prometheus.MustNewConstMetric(answers, prometheus.CounterValue, float64(allowed), "allowed")
-	ch <- prometheus.MustNewConstMetric(answers, prometheus.CounterValue, float64(denied), "denied")
+	authorizations := service.Desc("authorizations_total", "Authorization checks, by result: allowed or denied.", "answer")
+	ch <- prometheus.MustNewConstMetric(authorizations, prometheus.CounterValue, float64(allowed), "allowed")
+	ch <- prometheus.MustNewConstMetric(authorizations, prometheus.CounterValue, float64(denied), "denied")
 	ch <- prometheus.MustNewConstMetric(service.Desc("acls", "ACLs in the cluster."), prometheus.GaugeValue, float64(c.Of.Entries()))
 }

@@ -146,8 +146,8 @@ func AskShards[S runtime.Shard, T any](r *runtime.Runtime[S], count runtime.Hand
 	var calls sync.WaitGroup
 	for p := range r.Partitions() {
 		calls.Go(func() {
-			answer, err := runtime.Read(ctx, r, p, count)
-			if t, ok := answer.(T); ok && err == nil {
+			response, err := runtime.Read(ctx, r, p, count)
+			if t, ok := response.(T); ok && err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				add(t)

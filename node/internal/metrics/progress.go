@@ -25,12 +25,12 @@ func ProgressByShard(r *runtime.Runtime[*group.Shard], known []group.Progress) i
 				return
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
-			answer, err := runtime.Read(ctx, r, p, ask)
+			response, err := runtime.Read(ctx, r, p, ask)
 			cancel()
 			if errors.Is(err, context.DeadlineExceeded) {
 				timeouts++
 			}
-			if groups, ok := answer.([]group.Progress); ok && !yield(groups) {
+			if groups, ok := response.([]group.Progress); ok && !yield(groups) {
 				return
 			}
 		}

@@ -16,27 +16,27 @@ import (
 type Cuts map[string][]int64
 
 // partitionsByLeader makes the question for each leader.
-func partitionsByLeader(scope Scope, img *metadata.Image, all Cuts) map[int32]partitionsQuestion {
-	questions := map[int32]partitionsQuestion{}
-	for topic, cuts := range all {
-		for i, cut := range cuts {
+func partitionsByLeader(scope Scope, img *metadata.Image, all Cuts) map[int32]partitionsRequest {
+	requests := map[int32]partitionsRequest{}
+	for topic, ends := range all {
+		for i, upTo := range ends {
 			leader, _ := img.Topic(topic).LeaderOf(int32(i))
-			if questions[leader].Cuts == nil {
-				questions[leader] = partitionsQuestion{Scope: scope, Cuts: map[string]map[int32]int64{}}
+			if requests[leader].Cuts == nil {
+				requests[leader] = partitionsRequest{Scope: scope, Cuts: map[string]map[int32]int64{}}
 			}
-			led := questions[leader].Cuts
+			led := requests[leader].Cuts
 			if led[topic] == nil {
 				led[topic] = map[int32]int64{}
 			}
-			led[topic][int32(i)] = cut
+			led[topic][int32(i)] = upTo
 		}
 	}
-	return questions
+	return requests
 }
 
-// changed returns the questions with a change.
-func changed(questions map[int32]partitionsQuestion, change func(*partitionsQuestion)) map[int32]partitionsQuestion {
-	out := maps.Clone(questions)
+// changed returns the requests with a change.
+func changed(requests map[int32]partitionsRequest, change func(*partitionsRequest)) map[int32]partitionsRequest {
+	out := maps.Clone(requests)
 	for id, q := range out {
 		change(&q)
 		out[id] = q
@@ -44,37 +44,37 @@ func changed(questions map[int32]partitionsQuestion, change func(*partitionsQues
 	return out
 }
 
-// without returns the questions for all but some brokers.
-func without(questions map[int32]partitionsQuestion, brokers ...int32) map[int32]partitionsQuestion {
-	out := maps.Clone(questions)
+// without returns the requests for all but some brokers.
+func without(requests map[int32]partitionsRequest, brokers ...int32) map[int32]partitionsRequest {
+	out := maps.Clone(requests)
 	for _, id := range brokers {
 		delete(out, id)
 	}
 	return out
 }
 
-// narrowed returns the questions about some of the partitions, and none for a broker that leads none of them.
-func narrowed(questions map[int32]partitionsQuestion, keep func(txn.TopicPartition) bool) map[int32]partitionsQuestion {
-	out := changed(questions, func(q *partitionsQuestion) {
+// narrowed returns the requests about some of the partitions, and none for a broker that leads none of them.
+func narrowed(requests map[int32]partitionsRequest, keep func(txn.TopicPartition) bool) map[int32]partitionsRequest {
+	out := changed(requests, func(q *partitionsRequest) {
 		kept := map[string]map[int32]int64{}
-		for topic, cuts := range q.Cuts {
-			cuts = maps.Clone(cuts)
-			maps.DeleteFunc(cuts, func(i int32, _ int64) bool { return !keep(txn.TopicPartition{Topic: topic, Partition: i}) })
-			if len(cuts) > 0 {
-				kept[topic] = cuts
+		for topic, ends := range q.Cuts {
+			ends = maps.Clone(ends)
+			maps.DeleteFunc(ends, func(i int32, _ int64) bool { return !keep(txn.TopicPartition{Topic: topic, Partition: i}) })
+			if len(ends) > 0 {
+				kept[topic] = ends
 			}
 		}
 		q.Cuts = kept
 	})
-	maps.DeleteFunc(out, func(_ int32, q partitionsQuestion) bool { return len(q.Cuts) == 0 })
+	maps.DeleteFunc(out, func(_ int32, q partitionsRequest) bool { return len(q.Cuts) == 0 })
 	return out
 }
 
 // askOpen fills in Open and Epochs. With an error the result has what the other brokers said.
-func (r *Reconciler) askOpen(ctx context.Context, questions map[int32]partitionsQuestion) (all observed, _ error) {
-	found, err := openCall.AskEach(ctx, r.o.Calls, questions)
+func (r *Reconciler) askOpen(ctx context.Context, requests map[int32]partitionsRequest) (all observed, _ error) {
+	found, err := openCall.AskEach(ctx, r.o.Calls, requests)
 	all.Evidence = txn.Evidence{History: txn.History{}, Epochs: map[int64]int16{}}
-	for i, broker := range slices.Sorted(maps.Keys(questions)) {
+	for i, broker := range slices.Sorted(maps.Keys(requests)) {
 		if all.add(found[i]); found[i].Epochs == nil && isPastDeadline(ctx) {
 			all.silent = append(all.silent, broker)
 		}
@@ -94,21 +94,21 @@ func (r *Reconciler) askHistory(ctx context.Context, scope Scope, img *metadata.
 	if scope.running() {
 		open = e.Open
 	}
-	questions := map[int32]historyQuestion{}
+	requests := map[int32]historyRequest{}
 	for id, shards := range ShardsByLeader(img.Topic(metadata.TransactionsTopic)) {
-		questions[id] = historyQuestion{scope, shards, producers, open}
+		requests[id] = historyRequest{scope, shards, producers, open}
 	}
-	histories, err := historyCall.AskEach(ctx, r.o.Calls, questions)
+	histories, err := historyCall.AskEach(ctx, r.o.Calls, requests)
 	for _, h := range histories {
 		maps.Copy(e.History, h)
 	}
 	return err
 }
 
-// askTrails adds to Trails.
-func (r *Reconciler) askTrails(ctx context.Context, questions map[int32]partitionsQuestion, e *txn.Evidence, wanted map[int64]horizon) error {
-	trails, err := trailsCall.AskEach(ctx, r.o.Calls, changed(questions, func(q *partitionsQuestion) { q.Producers = wanted }))
-	e.Trails = append(e.Trails, slices.Concat(trails...)...)
+// askLastMarkers adds the producers' last markers to e.Trails.
+func (r *Reconciler) askLastMarkers(ctx context.Context, requests map[int32]partitionsRequest, e *txn.Evidence, wanted map[int64]horizon) error {
+	lastMarkers, err := lastMarkersCall.AskEach(ctx, r.o.Calls, changed(requests, func(q *partitionsRequest) { q.Producers = wanted }))
+	e.Trails = append(e.Trails, slices.Concat(lastMarkers...)...)
 	return err
 }
 
@@ -121,13 +121,13 @@ func horizonsOf(open []txn.Open) map[int64]horizon {
 	return wanted
 }
 
-// CollectEvidence asks the leaders of a link's partitions which transactions are open. If this cluster has the
-// coordinators' logs, it then collects what these logs and the last markers say about the open transactions. Only
-// what lies before the cuts counts as evidence, so that a second attempt reaches the same verdict.
-func (r *Reconciler) CollectEvidence(ctx context.Context, img *metadata.Image, cuts Cuts) (*txn.Evidence, error) {
+// CollectEvidence asks the leaders of a link's partitions which transactions are open. If this cluster has the coordinators'
+// logs, it then collects what these logs and the last markers say about the open transactions. Only what lies before ends
+// counts as evidence, so that a second attempt reaches the same verdict.
+func (r *Reconciler) CollectEvidence(ctx context.Context, img *metadata.Image, ends Cuts) (*txn.Evidence, error) {
 	scope := OfLink(img)
-	questions := partitionsByLeader(scope, img, cuts)
-	found, err := r.askOpen(ctx, questions)
+	requests := partitionsByLeader(scope, img, ends)
+	found, err := r.askOpen(ctx, requests)
 	if err != nil {
 		return nil, err
 	}
@@ -144,5 +144,5 @@ func (r *Reconciler) CollectEvidence(ctx context.Context, img *metadata.Image, c
 			widen(wanted, id, horizon{Epoch: last.Epoch, Ms: last.StartMs})
 		}
 	}
-	return e, r.askTrails(ctx, questions, e, wanted)
+	return e, r.askLastMarkers(ctx, requests, e, wanted)
 }

@@ -19,14 +19,14 @@ import (
 const (
 	// evidenceBytes is about how much of a log one call of readBack reads.
 	evidenceBytes = 32 << 20
-	// longestTrail bounds the markers of one producer in one partition.
-	longestTrail = 1024
-	endOfTime    = math.MaxInt64
-	// noCut stands for the end of a log.
-	noCut = -1
+	// maxLastMarkers limits the markers of one producer in one partition.
+	maxLastMarkers = 1024
+	endOfTime      = math.MaxInt64
+	// endOfLog stands for the end of a log.
+	endOfLog = -1
 )
 
-type partitionsQuestion struct {
+type partitionsRequest struct {
 	Scope
 	// Cuts has the partitions that are asked about.
 	Cuts map[string]map[int32]int64 `json:"Cuts"`
@@ -107,11 +107,11 @@ func sideBySideInEachDir[T any](ctx context.Context, partitions []*replication.P
 }
 
 // visitor reads a partition up to a cut. producers are the partition's transactional producers.
-type visitor[T any] func(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) (T, error)
+type visitor[T any] func(ctx context.Context, p *replication.Partition, upTo int64, producers []storage.ProducerState) (T, error)
 
 // eachPartition visits the partitions of a question that have transactional producers. In a running cluster a
 // partition that fails only makes the result incomplete.
-func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuestion, visit visitor[T]) (results []T, incomplete bool, failure error) {
+func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsRequest, visit visitor[T]) (results []T, incomplete bool, failure error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
 		return nil, false, err
 	}
@@ -123,8 +123,8 @@ func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuesti
 		}
 	}
 	var partitions []*replication.Partition
-	for topic, cuts := range q.Cuts {
-		for i := range cuts {
+	for topic, ends := range q.Cuts {
+		for i := range ends {
 			if p, err := r.o.Partitions.Partition(topic, i); err != nil {
 				fail(topic, i, err)
 			} else {
@@ -138,11 +138,11 @@ func eachPartition[T any](ctx context.Context, r *Reconciler, q partitionsQuesti
 		if err != nil || len(producers) == 0 {
 			return none, err
 		}
-		cut := q.Cuts[p.Topic()][p.Index()]
-		if cut == noCut {
-			cut = p.Snapshot().LogEnd
+		upTo := q.Cuts[p.Topic()][p.Index()]
+		if upTo == endOfLog {
+			upTo = p.Snapshot().LogEnd
 		}
-		return visit(ctx, p, cut, producers)
+		return visit(ctx, p, upTo, producers)
 	}) {
 		if results = append(results, o.Value); o.Err != nil {
 			fail(partitions[i].Topic(), partitions[i].Index(), o.Err)
@@ -171,9 +171,9 @@ func (all *observed) add(other observed) {
 	}
 }
 
-func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (observed, error) {
-	results, incomplete, err := eachPartition(ctx, r, q, func(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) (observed, error) {
-		open, term, err := r.openAmong(ctx, &q, p, cut, producers)
+func (r *Reconciler) openHere(ctx context.Context, q partitionsRequest) (observed, error) {
+	results, incomplete, err := eachPartition(ctx, r, q, func(ctx context.Context, p *replication.Partition, upTo int64, producers []storage.ProducerState) (observed, error) {
+		open, term, err := r.openAmong(ctx, &q, p, upTo, producers)
 		found := txn.Evidence{Open: open, Truncated: r.o.Gate.truncated(p, open, term), Epochs: map[int64]int16{}}
 		for _, s := range producers {
 			found.Epochs[s.ProducerID] = s.ProducerEpoch
@@ -181,7 +181,7 @@ func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (observ
 		for _, o := range open {
 			found.Epochs[o.ProducerID] = max(found.Epochs[o.ProducerID], o.Epoch)
 			if q.Doubt {
-				r.o.Gate.doubt(p, o.ProducerID)
+				r.o.Gate.requestInquiry(p, o.ProducerID)
 			}
 		}
 		return observed{Evidence: found}, err
@@ -194,9 +194,9 @@ func (r *Reconciler) openHere(ctx context.Context, q partitionsQuestion) (observ
 }
 
 // openAmong lists the open transactions of some producers.
-func (r *Reconciler) openAmong(ctx context.Context, q *partitionsQuestion, p *replication.Partition, cut int64, producers []storage.ProducerState) ([]txn.Open, replication.Term, error) {
+func (r *Reconciler) openAmong(ctx context.Context, q *partitionsRequest, p *replication.Partition, upTo int64, producers []storage.ProducerState) ([]txn.Open, replication.Term, error) {
 	// The marker of a link's earlier attempt counts only once no other leader can lack it.
-	if end := p.Snapshot().LogEnd; end > cut && !q.running() {
+	if end := p.Snapshot().LogEnd; end > upTo && !q.running() {
 		var wait replication.ProduceWait
 		part := wait.Add(p, end)
 		if wait.Wait(ctx, ShardTimeout); wait.Err(part) != nil {
@@ -276,7 +276,7 @@ func fittingStep(p *replication.Partition, end, step int64) int64 {
 	return step
 }
 
-type historyQuestion struct {
+type historyRequest struct {
 	Scope
 	Shards    []int32 `json:"Shards"`
 	Producers []int64 `json:"Producers"`
@@ -286,14 +286,14 @@ type historyQuestion struct {
 
 // historyHere has at least one transaction of each producer that it names. In a running cluster it leaves out
 // the shards that are unavailable.
-func (r *Reconciler) historyHere(ctx context.Context, q historyQuestion) (txn.History, error) {
+func (r *Reconciler) historyHere(ctx context.Context, q historyRequest) (txn.History, error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
 		return nil, err
 	}
 	all, named := txn.History{}, setOf(q.Producers)
 	reading := newTurn() // guards all, and keeps only one shard's log in memory
-	one := func(answered context.Context, shard int32) error {
-		latest, err := Look(answered, r.o.Transactions, shard, func(s *txn.Shard) txn.History { return s.Latest(q.Producers) })
+	one := func(callCtx context.Context, shard int32) error {
+		latest, err := Look(callCtx, r.o.Transactions, shard, func(s *txn.Shard) txn.History { return s.Latest(q.Producers) })
 		if err != nil {
 			return err
 		}

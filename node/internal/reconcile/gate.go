@@ -28,8 +28,8 @@ type Gate struct {
 	mu        sync.Mutex
 	confirmed map[openKey]bool
 	// deadlines say until when writes wait, by their producer.
-	deadlines map[int64]time.Time
-	doubts    doubts
+	deadlines  map[int64]time.Time
+	unverified unverifiedPartitions
 	// progress is closed and replaced when a transaction was confirmed or ended.
 	progress chan struct{}
 }
@@ -41,10 +41,11 @@ type openKey struct {
 	producer, firstOffset int64
 }
 
-// doubts are the partitions whose inherited transactions need an inquiry, each with further producers that do.
-type doubts map[*replication.Partition]map[int64]bool
+// unverifiedPartitions are the partitions whose inherited transactions need an inquiry. Each has a set of further producers
+// that need an inquiry.
+type unverifiedPartitions map[*replication.Partition]map[int64]bool
 
-func (d doubts) add(p *replication.Partition, producers ...int64) {
+func (d unverifiedPartitions) add(p *replication.Partition, producers ...int64) {
 	if d[p] == nil {
 		d[p] = map[int64]bool{}
 	}
@@ -57,7 +58,7 @@ func (d doubts) add(p *replication.Partition, producers ...int64) {
 func NewGate(image func() *metadata.Image) *Gate {
 	return &Gate{
 		image: image, wake: make(chan struct{}, 1), progress: make(chan struct{}),
-		confirmed: map[openKey]bool{}, deadlines: map[int64]time.Time{}, doubts: doubts{},
+		confirmed: map[openKey]bool{}, deadlines: map[int64]time.Time{}, unverified: unverifiedPartitions{},
 	}
 }
 
@@ -75,7 +76,7 @@ func (g *Gate) Admit(ctx context.Context, p *replication.Partition, producer run
 		}
 		if s.ProducerEpoch > producer.Epoch && isTransactional(s) {
 			// The log rejects the write. Its sender is fenced, unless the coordinator has lost that epoch.
-			g.doubt(p, producer.ID)
+			g.requestInquiry(p, producer.ID)
 			return nil
 		}
 		open, inherited := s.TxnStartOffset >= 0, s.TxnStartOffset < term.Start
@@ -83,7 +84,7 @@ func (g *Gate) Admit(ctx context.Context, p *replication.Partition, producer run
 			return nil
 		}
 		if progress == nil {
-			g.doubt(p, producer.ID)
+			g.requestInquiry(p, producer.ID)
 			timeout = time.After(g.timeLeft(producer.ID))
 		} else {
 			select {
@@ -164,20 +165,20 @@ func (g *Gate) resetDeadlines() {
 	clear(g.deadlines)
 }
 
-// doubt asks for an inquiry. It does not block.
-func (g *Gate) doubt(p *replication.Partition, producers ...int64) {
+// requestInquiry asks for an inquiry about a partition. It does not block.
+func (g *Gate) requestInquiry(p *replication.Partition, producers ...int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.doubts.add(p, producers...)
+	g.unverified.add(p, producers...)
 	signal(g.wake)
 }
 
-// takeDoubts moves all doubts to d.
-func (g *Gate) takeDoubts(d doubts) {
+// takeUnverified moves all unverified partitions to d.
+func (g *Gate) takeUnverified(d unverifiedPartitions) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for p, producers := range g.doubts {
+	for p, producers := range g.unverified {
 		d.add(p, sortedKeys(producers)...)
 	}
-	g.doubts = doubts{}
+	g.unverified = unverifiedPartitions{}
 }

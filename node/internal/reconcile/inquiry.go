@@ -15,8 +15,8 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// How a partition's leader asks the coordinators about what it doubts. A log does not know a producer's
-// transactional id, so all shards are asked. Each answers from memory.
+// How a partition's leader asks the coordinators about its unverified transactions. A log does not know a producer's
+// transactional id, so all shards are asked. Each shard responds from memory.
 
 // examineTimeout bounds the wait for a shard's answer.
 const examineTimeout = 500 * time.Millisecond
@@ -26,7 +26,7 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 	defer sweeps.Stop()
 	var openBefore map[openKey]bool
 	var again <-chan time.Time
-	pending, pause := doubts{}, backoff.Backoff{First: firstPause, Longest: longestPause}
+	pending, pause := unverifiedPartitions{}, backoff.Backoff{First: firstPause, Longest: longestPause}
 	for {
 		select {
 		case <-r.o.Gate.wake:
@@ -36,7 +36,7 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		r.o.Gate.takeDoubts(pending)
+		r.o.Gate.takeUnverified(pending)
 		var asked bool
 		if pending, asked = r.inquire(ctx, pending); len(pending) == 0 {
 			r.o.Gate.resetDeadlines()
@@ -52,8 +52,8 @@ func (r *Reconciler) runInquiries(ctx context.Context) {
 	}
 }
 
-// sweep doubts the transactions that were open at the last sweep, too. It returns all that are open.
-func (r *Reconciler) sweep(pending doubts, before map[openKey]bool) map[openKey]bool {
+// sweep requests an inquiry about the transactions that were also open at the last sweep. It returns all open transactions.
+func (r *Reconciler) sweep(pending unverifiedPartitions, before map[openKey]bool) map[openKey]bool {
 	now := map[openKey]bool{}
 	partitions := r.o.Partitions.WithOpenTransactions()
 	for i, seen := range replication.Inspect(partitions, func(p *replication.Partition) (view, error) { return viewOf(p, nil) }) {
@@ -86,16 +86,16 @@ func viewOf(p *replication.Partition, producers map[int64]bool) (v view, err err
 
 // inquiry is what one round asks about.
 type inquiry struct {
-	examineQuestion
+	examineRequest
 	keys map[txn.Open]openKey
 	// closed are those that the gate keeps closed.
 	closed map[txn.Open]bool
-	// partitions are those in which each producer is doubted.
+	// partitions are the partitions in which each producer is unverified.
 	partitions map[int64][]*replication.Partition
 }
 
-// add takes what is doubtful in a partition. It fails if the metadata lacks this broker's election, which
-// the coordinators must know of before they answer.
+// add adds the unverified transactions of a partition. It fails if the metadata lacks this broker's election, which the
+// coordinators must know before they respond.
 func (q *inquiry) add(g *Gate, img *metadata.Image, p *replication.Partition, producers map[int64]bool, v view) (ok bool) {
 	open, term := v.open, v.term
 	if len(open)+len(producers) == 0 || !isOwn(img, p) {
@@ -146,14 +146,14 @@ func (r *Reconciler) accept(ctx context.Context, q *inquiry, a txn.Agreed) (left
 	return left
 }
 
-// inquire returns the doubts that remain, and whether it had anything to ask.
-func (r *Reconciler) inquire(ctx context.Context, pending doubts) (left doubts, asked bool) {
-	img, left := r.o.Image(), doubts{}
+// inquire returns the partitions that remain unverified, and whether it had anything to ask.
+func (r *Reconciler) inquire(ctx context.Context, pending unverifiedPartitions) (left unverifiedPartitions, asked bool) {
+	img, left := r.o.Image(), unverifiedPartitions{}
 	q := &inquiry{keys: map[txn.Open]openKey{}, closed: map[txn.Open]bool{}, partitions: map[int64][]*replication.Partition{}}
 	q.Scope, q.Epochs = ofCluster(img), map[int64]int16{}
 	partitions := slices.Collect(maps.Keys(pending))
 	for i, seen := range replication.Inspect(partitions, func(p *replication.Partition) (view, error) { return viewOf(p, pending[p]) }) {
-		// The doubts about a partition whose disk hangs are dropped. The next write or sweep raises them again.
+		// An unverified partition whose disk hangs is dropped. The next write or sweep adds it again.
 		if p := partitions[i]; seen.Err == nil && !q.add(r.o.Gate, img, p, pending[p], seen.Value) {
 			left[p] = maps.Clone(pending[p]) // a call that hangs may still read pending
 		}
@@ -207,15 +207,15 @@ func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
-		question := q.examineQuestion
-		question.Shards = byLeader[leader]
+		request := q.examineRequest
+		request.Shards = byLeader[leader]
 		calls.Go(func() {
-			answer, err := examineCall.Ask(ctx, r.o.Calls, leader, question)
-			q.confirm(r.o.Gate, answer.Current)
+			response, err := examineCall.Ask(ctx, r.o.Calls, leader, request)
+			q.confirm(r.o.Gate, response.Current)
 			mu.Lock()
 			defer mu.Unlock()
-			all.Add(answer.Finding)
-			all.Complete = all.Complete && err == nil && answer.Complete
+			all.Add(response.Finding)
+			all.Complete = all.Complete && err == nil && response.Complete
 			canTell = canTell && (err == nil || !fromOlderRelease(err))
 		})
 	}
@@ -223,7 +223,7 @@ func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q
 	return all, canTell
 }
 
-type examineQuestion struct {
+type examineRequest struct {
 	Scope
 	Shards []int32    `json:"Shards"`
 	Open   []txn.Open `json:"Open"`
@@ -244,7 +244,7 @@ type examined struct {
 
 var errDeposed = errors.New("a partition has another leader by now")
 
-func (r *Reconciler) examineHere(ctx context.Context, q examineQuestion) (examined, error) {
+func (r *Reconciler) examineHere(ctx context.Context, q examineRequest) (examined, error) {
 	img, err := r.Await(ctx, q.Scope)
 	if err != nil {
 		return examined{}, err
@@ -258,12 +258,12 @@ func (r *Reconciler) examineHere(ctx context.Context, q examineQuestion) (examin
 	return r.examine(ctx, q.Shards, &txn.Evidence{Open: q.Open, Epochs: q.Epochs, Truncated: q.Truncated}, false, examineTimeout), nil
 }
 
-func (r *Reconciler) examine(ctx context.Context, shards []int32, e *txn.Evidence, survey bool, timeout time.Duration) (all examined) {
+func (r *Reconciler) examine(ctx context.Context, shards []int32, e *txn.Evidence, recoveryCheck bool, timeout time.Duration) (all examined) {
 	open := txn.ByProducer(e.Open)
 	var mu sync.Mutex
 	all.disputedBy = map[int32][]int64{}
 	all.Complete = tryShards(ctx, shards, timeout, func(ctx context.Context, shard int32) error {
-		f, err := Look(ctx, r.o.Transactions, shard, func(s *txn.Shard) txn.Finding { return s.Examine(open, e.Epochs, survey) })
+		f, err := Look(ctx, r.o.Transactions, shard, func(s *txn.Shard) txn.Finding { return s.Examine(open, e.Epochs, recoveryCheck) })
 		f.Dispute(e.Truncated)
 		mu.Lock()
 		defer mu.Unlock()

@@ -1,19 +1,29 @@
-// Package reconcile makes transactions agree with their partitions after logs ended at different moments:
-// after a power cut, an unclean election or a restore, and at the cutover of a cluster link. It collects
-// the evidence from all brokers, and carries out what package txn decides.
+// Package reconcile repairs transactions on which the transaction coordinator and the partitions disagree.
 //
-// A link calls [Reconciler.CollectEvidence], [Reconciler.EndAll] and [Reconciler.SendVerdict] while its
-// clients wait. In a running cluster the same steps (repair.go) have two causes:
+// A transaction's state is in the coordinator's log, and its records and markers are in the logs of the
+// partitions. These logs can end at different moments after a power cut, an unclean leader election or a restore,
+// and at the cutover of a cluster link. For example, a partition may have an open transaction that the coordinator
+// has lost, and would never end. This package collects the evidence from all brokers: the open transactions, the
+// coordinators' histories, and the producers' last markers in each partition. Package txn decides from that
+// evidence, and this package carries out the decision, which is called a verdict.
 //
-//   - A partition's leader doubts an open transaction, and asks the coordinators (inquiry.go). The leader
-//     doubts every transaction that it inherited from an earlier leadership, that stays open for long, or
-//     that a batch or marker does not fit. Meanwhile the [Gate] holds back writes to these transactions.
-//   - A coordinator was elected without proof that its log is complete, and surveys all partitions
-//     before it serves requests (survey.go). So do its successors, until a survey is complete.
+// At a cutover, the link calls [Reconciler.CollectEvidence], [Reconciler.EndAll] and [Reconciler.SendVerdict] while
+// the clients wait. In a running cluster, two events start the same steps (repair.go):
 //
-// Nothing is stored, so a broker may stop at any step: the partition's next leader doubts the transaction again.
-// One goroutine runs the inquiries, and one runs the surveys. Their locks are leaves in the lock order.
-// They serve all log directories, so they call partitions only through replication.InEachDir.
+//   - An inquiry (inquiry.go): a partition's leader asks the coordinators about an open transaction that it cannot
+//     verify itself. It does so for each transaction that it has inherited from an earlier leadership, that stays
+//     open for a long time, or that conflicts with a batch or a marker. Meanwhile, the [Gate] holds back writes to
+//     that transaction.
+//   - A recovery check (recovery_check.go), which exported names call a survey: a coordinator that was elected
+//     without proof that its log is complete is compared with all partitions before it serves requests. Its
+//     successors repeat the check until one check is complete.
+//
+// This package stores no state, so a broker may stop at any step. The partition's next leader then starts another
+// inquiry.
+//
+// One goroutine runs the inquiries, and another runs the recovery checks. They take no other lock while they hold
+// one of their own. Both serve all log directories, so they call partitions only through replication.InEachDir,
+// which does not wait for a disk that hangs.
 package reconcile
 
 import (
@@ -34,14 +44,14 @@ import (
 
 // The calls between brokers.
 var (
-	openCall        = rpc.DefineAs[partitionsQuestion, observed](rpc.WrappedResult, "openTransactions")
-	historyCall     = rpc.DefineAs[historyQuestion, txn.History](rpc.WrappedResult, "transactionHistory")
-	trailsCall      = rpc.DefineAs[partitionsQuestion, []txn.Trail](rpc.WrappedResult, "lastMarkers")
-	endCall         = rpc.DefineAs[endQuestion, bool](rpc.WrappedResult, "endTransactions")
-	verdictCall     = rpc.DefineAs[verdictQuestion, bool](rpc.WrappedResult, "transactionVerdict")
-	examineCall     = rpc.DefineAs[examineQuestion, examined](rpc.WrappedResult, "examineTransactions")
-	repairCall      = rpc.DefineAs[verdictQuestion, settled](rpc.WrappedResult, "repairTransactions")
-	transactionCall = rpc.DefineAs[transactionQuestion, transactionAnswer](rpc.ErrorInResult, "transaction")
+	openCall        = rpc.DefineAs[partitionsRequest, observed](rpc.WrappedResult, "openTransactions")
+	historyCall     = rpc.DefineAs[historyRequest, txn.History](rpc.WrappedResult, "transactionHistory")
+	lastMarkersCall = rpc.DefineAs[partitionsRequest, []txn.Trail](rpc.WrappedResult, "lastMarkers")
+	endCall         = rpc.DefineAs[endRequest, bool](rpc.WrappedResult, "endTransactions")
+	verdictCall     = rpc.DefineAs[verdictRequest, bool](rpc.WrappedResult, "transactionVerdict")
+	examineCall     = rpc.DefineAs[examineRequest, examined](rpc.WrappedResult, "examineTransactions")
+	repairCall      = rpc.DefineAs[verdictRequest, appliedVerdict](rpc.WrappedResult, "repairTransactions")
+	transactionCall = rpc.DefineAs[transactionRequest, transactionResponse](rpc.ErrorInResult, "transaction")
 )
 
 // Options are the parts of the broker that a Reconciler works on.
@@ -67,25 +77,25 @@ type Reconciler struct {
 
 	// ending is held from the check that a transaction is open until its marker is written. Otherwise
 	// the marker of a second repair could end the producer's next transaction.
-	ending             turns
-	committed, aborted atomic.Int64
-	surveyWanted       chan struct{}
-	releases           sync.WaitGroup
+	ending              turns
+	committed, aborted  atomic.Int64
+	recoveryCheckWanted chan struct{}
+	releases            sync.WaitGroup
 
 	mu sync.Mutex
 	// elections has this broker's last election for each shard.
-	elections map[int32]replication.LeadershipChange
-	surveys   map[int32]surveyRequest
+	elections      map[int32]replication.LeadershipChange
+	recoveryChecks map[int32]recoveryCheckRequest
 	// missingSince and missingLast bound the period in which partitions could not be asked.
 	missingSince, missingLast time.Time
 }
 
 // New registers the calls with which the brokers work together.
 func New(o Options) *Reconciler {
-	r := &Reconciler{o: o, surveyWanted: make(chan struct{}, 1), elections: map[int32]replication.LeadershipChange{}, surveys: map[int32]surveyRequest{}}
+	r := &Reconciler{o: o, recoveryCheckWanted: make(chan struct{}, 1), elections: map[int32]replication.LeadershipChange{}, recoveryChecks: map[int32]recoveryCheckRequest{}}
 	openCall.Handle(o.Calls, r.openHere)
 	historyCall.Handle(o.Calls, r.historyHere)
-	trailsCall.Handle(o.Calls, r.trailsHere)
+	lastMarkersCall.Handle(o.Calls, r.lastMarkersHere)
 	endCall.Handle(o.Calls, r.endHere)
 	verdictCall.Handle(o.Calls, r.takeVerdict)
 	examineCall.Handle(o.Calls, r.examineHere)
@@ -94,12 +104,12 @@ func New(o Options) *Reconciler {
 	return r
 }
 
-// Run makes inquiries and surveys until ctx ends.
+// Run makes inquiries and recovery checks until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) {
-	var surveys sync.WaitGroup
-	surveys.Go(func() { r.runSurveys(ctx) })
+	var recoveryChecks sync.WaitGroup
+	recoveryChecks.Go(func() { r.runRecoveryChecks(ctx) })
 	r.runInquiries(ctx)
-	surveys.Wait()
+	recoveryChecks.Wait()
 }
 
 // Leadership must hear of a change before the transaction coordinator does. It does not block.
@@ -111,7 +121,7 @@ func (r *Reconciler) Leadership(c replication.LeadershipChange) {
 		defer r.mu.Unlock()
 		r.elections[c.Partition.Index()] = c
 	default:
-		r.o.Gate.doubt(c.Partition)
+		r.o.Gate.requestInquiry(c.Partition)
 	}
 }
 

@@ -37,11 +37,11 @@ func hasOwnTransactions(img *metadata.Image, t *metadata.Topic) bool {
 }
 
 // ownPartitions asks about all partitions that can have transactions of this cluster's coordinators.
-func ownPartitions(img *metadata.Image) map[int32]partitionsQuestion {
+func ownPartitions(img *metadata.Image) map[int32]partitionsRequest {
 	all := Cuts{}
 	for _, t := range img.Topics() {
 		if hasOwnTransactions(img, t) {
-			all[t.Name] = slices.Repeat([]int64{noCut}, len(t.Partitions))
+			all[t.Name] = slices.Repeat([]int64{endOfLog}, len(t.Partitions))
 		}
 	}
 	return partitionsByLeader(ofCluster(img), img, all)
@@ -49,11 +49,11 @@ func ownPartitions(img *metadata.Image) map[int32]partitionsQuestion {
 
 // observe asks what is open. It fails while partitions are missing, but not for longer than missingTimeout.
 // It does not wait again for the brokers that were silent in an earlier step.
-func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitionsQuestion, silent []int32) (observed, error) {
+func (r *Reconciler) observe(ctx context.Context, requests map[int32]partitionsRequest, silent []int32) (observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
-	led := without(questions, metadata.NoLeader)
+	led := without(requests, metadata.NoLeader)
 	found, err := r.askOpen(ctx, without(led, silent...))
 	if len(silent) > 0 {
 		found.Incomplete, found.unreached, found.silent = true, true, append(found.silent, silent...)
@@ -61,7 +61,7 @@ func (r *Reconciler) observe(ctx context.Context, questions map[int32]partitions
 	}
 	// A broker that is too old will never answer, so no producer may wait for it.
 	found.unreached = found.Incomplete || err != nil && !fromOlderRelease(err)
-	found.Incomplete = found.unreached || len(led) < len(questions)
+	found.Incomplete = found.unreached || len(led) < len(requests)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !found.Incomplete {
@@ -83,8 +83,8 @@ type repaired struct {
 	agreed txn.Agreed
 	// missedPartitions says that the verdict was reached without some partitions, and missedLeaders that some of those have a leader.
 	missedPartitions, missedLeaders bool
-	// unsettled has the disputed producers whose coordinators have not taken the verdict.
-	unsettled map[int64]bool
+	// unapplied has the disputed producers whose coordinators have not applied the verdict.
+	unapplied map[int64]bool
 	// unfinished says why a verdict was not taken, or a marker was not written.
 	unfinished error
 }
@@ -97,10 +97,10 @@ func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64, sile
 	if err != nil {
 		return none, err
 	}
-	unsettled := map[int64]bool{}
+	unapplied := map[int64]bool{}
 	for _, id := range disputed {
 		if len(e.History[id]) == 0 && e.Forget(id) {
-			unsettled[id] = true
+			unapplied[id] = true
 		}
 	}
 	repair := e.Repair()
@@ -109,21 +109,21 @@ func (r *Reconciler) repair(ctx context.Context, disputed, unknown []int64, sile
 	taken := setOf(done.Producers)
 	for id := range repair.Verdict.Seen {
 		if !taken[id] {
-			unsettled[id] = true
+			unapplied[id] = true
 		}
 	}
-	if len(endings) < len(repair.Endings) || len(unsettled) > 0 {
+	if len(endings) < len(repair.Endings) || len(unapplied) > 0 {
 		err = errUnfinished
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return repaired{repair.Agreed, e.Incomplete, e.unreached, unsettled, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))}, nil
+	return repaired{repair.Agreed, e.Incomplete, e.unreached, unapplied, errors.Join(err, r.EndAll(ctx, ofCluster(img), img, endings))}, nil
 }
 
 // collect is CollectEvidence for a running cluster, where transactions end meanwhile.
 func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers []int64, silent []int32) (*observed, error) {
-	questions := changed(ownPartitions(img), func(q *partitionsQuestion) { q.Only = producers })
-	before, err := r.observe(ctx, questions, silent)
+	requests := changed(ownPartitions(img), func(q *partitionsRequest) { q.Only = producers })
+	before, err := r.observe(ctx, requests, silent)
 	if err != nil {
 		return nil, err
 	}
@@ -132,22 +132,22 @@ func (r *Reconciler) collect(ctx context.Context, img *metadata.Image, producers
 	defer cancel()
 	// Producers of unavailable coordinators have no history, and stay as they are.
 	_ = r.askHistory(historyCtx, ofCluster(img), img, e, producers)
-	after, err := r.observe(ctx, questions, before.silent)
+	after, err := r.observe(ctx, requests, before.silent)
 	if err != nil {
 		return nil, err
 	}
 	still := setOf(after.Open)
 	e.Open = slices.DeleteFunc(e.Open, func(o txn.Open) bool { return !still[o] })
-	if err := r.collectTrails(ctx, without(questions, after.silent...), e, after.Incomplete); err != nil {
+	if err := r.collectLastMarkers(ctx, without(requests, after.silent...), e, after.Incomplete); err != nil {
 		return nil, err
 	}
 	before.Incomplete, before.unreached = before.Incomplete || after.Incomplete, before.unreached || after.unreached
 	return &before, nil
 }
 
-// collectTrails fails if a partition does not answer, which would look as if it had no markers. If partitions are missing
-// anyway, only those with open transactions must answer.
-func (r *Reconciler) collectTrails(ctx context.Context, questions map[int32]partitionsQuestion, e *txn.Evidence, someMissing bool) error {
+// collectLastMarkers fails if a partition does not respond, because the partition would seem to have no markers. If
+// partitions are missing anyway, only the partitions with open transactions must respond.
+func (r *Reconciler) collectLastMarkers(ctx context.Context, requests map[int32]partitionsRequest, e *txn.Evidence, someMissing bool) error {
 	isOpen := map[txn.TopicPartition]bool{}
 	for _, o := range e.Open {
 		isOpen[o.Partition] = true
@@ -155,9 +155,9 @@ func (r *Reconciler) collectTrails(ctx context.Context, questions map[int32]part
 	required := func(tp txn.TopicPartition) bool { return !someMissing || isOpen[tp] }
 	wanted := runningHorizons(e)
 	for _, strict := range []bool{true, false} {
-		some := narrowed(questions, func(tp txn.TopicPartition) bool { return required(tp) == strict })
+		some := narrowed(requests, func(tp txn.TopicPartition) bool { return required(tp) == strict })
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		err := r.askTrails(ctx, changed(some, func(q *partitionsQuestion) { q.Strict = strict }), e, wanted)
+		err := r.askLastMarkers(ctx, changed(some, func(q *partitionsRequest) { q.Strict = strict }), e, wanted)
 		cancel()
 		if strict && err != nil && !fromOlderRelease(err) {
 			return err
@@ -184,16 +184,16 @@ func runningHorizons(e *txn.Evidence) map[int64]horizon {
 }
 
 // sendRepair has the coordinators take a verdict.
-func (r *Reconciler) sendRepair(ctx context.Context, img *metadata.Image, v *txn.Verdict) (all settled) {
+func (r *Reconciler) sendRepair(ctx context.Context, img *metadata.Image, v *txn.Verdict) (all appliedVerdict) {
 	if len(v.Seen) == 0 && len(v.Unknown) == 0 {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	questions := verdictQuestions(ofCluster(img), ShardsByLeader(img.Topic(metadata.TransactionsTopic)), *v)
-	answers, err := repairCall.AskEach(ctx, r.o.Calls, questions)
+	requests := verdictRequests(ofCluster(img), ShardsByLeader(img.Topic(metadata.TransactionsTopic)), *v)
+	responses, err := repairCall.AskEach(ctx, r.o.Calls, requests)
 	all.Complete = err == nil
-	for _, a := range answers {
+	for _, a := range responses {
 		all.Producers, all.Complete = append(all.Producers, a.Producers...), all.Complete && a.Complete
 	}
 	if len(all.Producers) > 0 {

@@ -19,13 +19,13 @@ func TestMissingTrailIsNotAnEmptyOne(t *testing.T) {
 		Calls: rpc.New(1, nil), Image: b.Image, Partitions: b.Partitions,
 		Await: func(context.Context, func(*metadata.Image) bool) error { return nil },
 	})
-	questions := map[int32]partitionsQuestion{1: {Cuts: map[string]map[int32]int64{tiertest.Topic: {0: noCut, 1: noCut}}}}
+	questions := map[int32]partitionsRequest{1: {Cuts: map[string]map[int32]int64{tiertest.Topic: {0: endOfLog, 1: endOfLog}}}}
 	for _, c := range []struct {
 		open               int32
 		someMissing, fails bool
 	}{{0, false, true}, {1, true, true}, {0, true, false}} {
 		e := &txn.Evidence{Open: []txn.Open{{Partition: txn.TopicPartition{Topic: tiertest.Topic, Partition: c.open}}}}
-		if err := r.collectTrails(t.Context(), questions, e, c.someMissing); (err != nil) != c.fails {
+		if err := r.collectLastMarkers(t.Context(), questions, e, c.someMissing); (err != nil) != c.fails {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -99,10 +99,10 @@ func Within[S runtime.Shard](r *Reconciler, scope Scope, h runtime.Handler[S]) r
 func ChangeShards[S runtime.Shard](ctx context.Context, r *Reconciler, scope Scope, c runtime.Caller[S], shards []int32, handler func(shard int32) runtime.Handler[S]) ([]any, error) {
 	ctx, cancel := context.WithTimeout(ctx, ShardTimeout)
 	defer cancel()
-	answers := make([]any, len(shards))
-	return answers, SideBySide(len(shards), func(i int) error {
+	responses := make([]any, len(shards))
+	return responses, SideBySide(len(shards), func(i int) error {
 		return whenLoaded(ctx, func() (err error) {
-			answers[i], err = c.Call(ctx, shards[i], Within(r, scope, handler(shards[i])))
+			responses[i], err = c.Call(ctx, shards[i], Within(r, scope, handler(shards[i])))
 			return err
 		})
 	})

@@ -37,9 +37,9 @@ type written struct {
 }
 
 // searchFor returns nil if the producer's state shows that the partition has nothing of interest.
-func (q *partitionsQuestion) searchFor(p *replication.Partition, producer storage.ProducerState, cut int64) *search {
+func (q *partitionsRequest) searchFor(p *replication.Partition, producer storage.ProducerState, upTo int64) *search {
 	h, wanted := q.Producers[producer.ProducerID]
-	s := &search{horizon: h, partition: p, producer: producer, forLink: !q.running(), end: cut}
+	s := &search{horizon: h, partition: p, producer: producer, forLink: !q.running(), end: upTo}
 	switch {
 	case s.forLink:
 		wanted = wanted && s.hasMarker()
@@ -52,7 +52,7 @@ func (q *partitionsQuestion) searchFor(p *replication.Partition, producer storag
 		return nil
 	}
 	if s.isOpen() && !s.forLink { // a link's earlier attempt may have ended the transaction
-		s.end = min(cut, producer.TxnStartOffset+1)
+		s.end = min(upTo, producer.TxnStartOffset+1)
 	}
 	log := txn.LogID{Topic: p.TopicID(), Partition: p.Index()}
 	if i := slices.IndexFunc(h.Receipts, func(r txn.Receipt) bool { return r.Log == log }); i >= 0 {
@@ -95,7 +95,7 @@ func (s *search) add(b protocol.Batch) {
 		w.Commit, w.CoordinatorEpoch = err == nil && kind == protocol.ControlCommit, coordinatorEpoch
 		s.markers++
 	} else if n := len(s.piece); n > 0 && !s.piece[n-1].marker && s.piece[n-1].Epoch == w.Epoch && s.continues(&s.piece[n-1], &w) {
-		return // a trail needs only the first batch of a transaction
+		return // the last markers need only the first batch of a transaction
 	}
 	s.piece = append(s.piece, w)
 }
@@ -126,7 +126,7 @@ func (s *search) lacksRecords() bool {
 // needsMore tells whether another read is worthwhile. It is not if the remaining batches are older than the
 // transaction. That completes the search, unless a marker may have been deleted.
 func (s *search) needsMore(atLogStart bool) bool {
-	if s.complete || s.markers > longestTrail {
+	if s.complete || s.markers > maxLastMarkers {
 		return false
 	}
 	switch {
@@ -160,8 +160,8 @@ func isOlderBelow(p *replication.Partition, offset, ms int64) bool {
 	return err == nil && ms != endOfTime && (first.Offset == replication.Unknown || first.Offset >= offset)
 }
 
-// trail is the result of a search. whole says that the partition has had no earlier batches.
-func (s *search) trail(whole bool) txn.Trail {
+// lastMarkers returns the result of a search. whole says that the partition has had no earlier batches.
+func (s *search) lastMarkers(whole bool) txn.Trail {
 	p := s.partition
 	t := txn.Trail{Partition: txn.TopicPartition{Topic: p.Topic(), Partition: p.Index()}, TopicID: p.TopicID(), ProducerID: s.producer.ProducerID}
 	first := 0 // of the batches since the last marker
@@ -174,9 +174,9 @@ func (s *search) trail(whole bool) txn.Trail {
 			first = i
 		}
 	}
-	if len(t.Ends) <= longestTrail {
+	if len(t.Ends) <= maxLastMarkers {
 		t.Whole, t.CoversStart = whole, s.complete && !s.forLink && !s.wantsOnlyLaterEpochs()
 	}
-	t.Ends = t.Ends[max(0, len(t.Ends)-longestTrail):]
+	t.Ends = t.Ends[max(0, len(t.Ends)-maxLastMarkers):]
 	return t
 }

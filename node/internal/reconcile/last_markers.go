@@ -18,25 +18,25 @@ const (
 	leastSearchBytes = 256 << 10
 )
 
-func (r *Reconciler) trailsHere(ctx context.Context, q partitionsQuestion) ([]txn.Trail, error) {
+func (r *Reconciler) lastMarkersHere(ctx context.Context, q partitionsRequest) ([]txn.Trail, error) {
 	deadline := time.Now().Add(searchTime)
-	trails, _, err := eachPartition(ctx, r, q, func(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState) ([]txn.Trail, error) {
-		return q.findTrails(ctx, p, cut, producers, deadline)
+	lastMarkers, _, err := eachPartition(ctx, r, q, func(ctx context.Context, p *replication.Partition, upTo int64, producers []storage.ProducerState) ([]txn.Trail, error) {
+		return q.findLastMarkers(ctx, p, upTo, producers, deadline)
 	})
-	return slices.Concat(trails...), err
+	return slices.Concat(lastMarkers...), err
 }
 
-// findTrails reads a partition backwards from a cut. Searches that are near each other share their reads.
-func (q *partitionsQuestion) findTrails(ctx context.Context, p *replication.Partition, cut int64, producers []storage.ProducerState, deadline time.Time) ([]txn.Trail, error) {
+// findLastMarkers reads a partition backwards from upTo. Searches that are near each other share their reads.
+func (q *partitionsRequest) findLastMarkers(ctx context.Context, p *replication.Partition, upTo int64, producers []storage.ProducerState, deadline time.Time) ([]txn.Trail, error) {
 	searches := map[int64]*search{}
 	for _, producer := range producers {
-		if s := q.searchFor(p, producer, cut); s != nil {
+		if s := q.searchFor(p, producer, upTo); s != nil {
 			searches[producer.ProducerID] = s
 		}
 	}
 	// Each attempt of a link must read the same records, so a link has one read and no deadline.
 	isLate := func() bool { return q.running() && !time.Now().Before(deadline) }
-	var trails []txn.Trail
+	var lastMarkers []txn.Trail
 	for len(searches) > 0 && ctx.Err() == nil {
 		atLogStart, err := readFor(p, searches, isLate)
 		if err != nil {
@@ -47,13 +47,13 @@ func (q *partitionsQuestion) findTrails(ctx context.Context, p *replication.Part
 				continue
 			}
 			// In a running cluster, the records that have left the disk may have had markers.
-			t := s.trail(atLogStart && (!q.running() || p.Snapshot().LocalStart == 0))
+			t := s.lastMarkers(atLogStart && (!q.running() || p.Snapshot().LocalStart == 0))
 			if delete(searches, id); len(t.Ends) > 0 || s.isOpen() {
-				trails = append(trails, t)
+				lastMarkers = append(lastMarkers, t)
 			}
 		}
 	}
-	return trails, ctx.Err()
+	return lastMarkers, ctx.Err()
 }
 
 // readFor reads back once from the highest end of the searches, until those that it has come to are complete.

@@ -13,11 +13,11 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// surveyTimeout bounds how long a survey that keeps failing holds up a coordinator. The coordinator then serves
-// new producers, and asks again.
-const surveyTimeout = 4 * missingTimeout
+// recoveryCheckTimeout limits how long a recovery check that keeps failing delays a coordinator. The coordinator then serves
+// new producers, and requests another check.
+const recoveryCheckTimeout = 4 * missingTimeout
 
-type surveyRequest struct {
+type recoveryCheckRequest struct {
 	txn.Survey
 	leaderEpoch int32
 }
@@ -37,48 +37,49 @@ func (r *Reconciler) Prepare(partition int32, s *txn.Shard) *txn.Shard {
 	return s
 }
 
-// Survey compares a shard with all partitions, and then releases it. It does not block.
+// Survey runs a recovery check: it compares a shard with all partitions, and then releases the shard. It does not block.
 func (r *Reconciler) Survey(partition, leaderEpoch int32, s txn.Survey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old, ok := r.surveys[partition]; !ok || old.leaderEpoch <= leaderEpoch {
-		r.surveys[partition] = surveyRequest{s, leaderEpoch}
+	if old, ok := r.recoveryChecks[partition]; !ok || old.leaderEpoch <= leaderEpoch {
+		r.recoveryChecks[partition] = recoveryCheckRequest{s, leaderEpoch}
 	}
-	signal(r.surveyWanted)
+	signal(r.recoveryCheckWanted)
 }
 
-func (r *Reconciler) runSurveys(ctx context.Context) {
+func (r *Reconciler) runRecoveryChecks(ctx context.Context) {
 	defer r.releases.Wait()
 	for {
 		select {
-		case <-r.surveyWanted:
+		case <-r.recoveryCheckWanted:
 		case <-ctx.Done():
 			return
 		}
-		// The shards of a broker load at about the same time, and share a survey.
+		// The shards of a broker load at about the same time, and share a recovery check.
 		if backoff.Sleep(ctx, firstPause) != nil {
 			return
 		}
 		r.mu.Lock()
-		shards := r.surveys
-		r.surveys = map[int32]surveyRequest{}
+		shards := r.recoveryChecks
+		r.recoveryChecks = map[int32]recoveryCheckRequest{}
 		r.mu.Unlock()
 		if len(shards) > 0 {
-			r.surveyPatiently(ctx, shards)
+			r.checkRecoveryWithRetries(ctx, shards)
 		}
 	}
 }
 
-// surveyPatiently releases each shard as soon as it has a result. A shard that repeats its survey gets one attempt.
-func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surveyRequest) {
+// checkRecoveryWithRetries releases each shard as soon as the shard has a result. A shard that repeats its recovery check
+// gets one attempt.
+func (r *Reconciler) checkRecoveryWithRetries(ctx context.Context, shards map[int32]recoveryCheckRequest) {
 	began := time.Now()
 	pause := backoff.Backoff{First: firstPause, Longest: longestPause / 4}
 	for {
-		results, err := r.survey(ctx, shards)
+		results, err := r.checkRecovery(ctx, shards)
 		early := 0
 		for shard, asked := range shards {
 			result, ended := results[shard]
-			if !ended && !asked.Repeated && time.Since(began) <= surveyTimeout {
+			if !ended && !asked.Repeated && time.Since(began) <= recoveryCheckTimeout {
 				continue
 			}
 			if !result.complete && !asked.Repeated {
@@ -100,11 +101,12 @@ func (r *Reconciler) surveyPatiently(ctx context.Context, shards map[int32]surve
 
 var errBehind = errors.New("the metadata does not have this broker's election yet")
 
-// surveyed says whether a shard was compared with all partitions, and whether with all that have a leader.
-type surveyed struct{ complete, reachedLeaders bool }
+// recoveryCheckResult says whether a shard was compared with all partitions, and whether it was compared with all partitions
+// that have a leader.
+type recoveryCheckResult struct{ complete, reachedLeaders bool }
 
-// survey returns a result for each shard. It leaves out the shards that need another attempt.
-func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest) (map[int32]surveyed, error) {
+// checkRecovery returns a result for each shard. It leaves out the shards that need another attempt.
+func (r *Reconciler) checkRecovery(ctx context.Context, shards map[int32]recoveryCheckRequest) (map[int32]recoveryCheckResult, error) {
 	img, needsAll := r.o.Image(), true
 	for shard, s := range shards {
 		if needsAll = needsAll && s.Repeated && !s.Unreached; !knows(img, metadata.TransactionsTopic, shard, s.leaderEpoch) {
@@ -114,7 +116,7 @@ func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest)
 	if needsAll && anyOffline(img) { // that may last for days
 		return nil, errMissing
 	}
-	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsQuestion) { q.Doubt = true }), nil)
+	found, err := r.observe(ctx, changed(ownPartitions(img), func(q *partitionsRequest) { q.Doubt = true }), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -125,21 +127,22 @@ func (r *Reconciler) survey(ctx context.Context, shards map[int32]surveyRequest)
 			return nil, err
 		}
 	}
-	// A shard needs only its verdict. The partitions' leaders doubt their transactions, and write the markers that have failed.
-	results := map[int32]surveyed{}
+	// A shard needs only its verdict. The partitions' leaders verify their open transactions, and write the markers that
+	// have failed.
+	results := map[int32]recoveryCheckResult{}
 	for shard := range shards {
-		disputed, answered := finding.disputedBy[shard]
-		if !slices.ContainsFunc(disputed, func(id int64) bool { return done.unsettled[id] }) {
-			results[shard] = surveyed{
-				complete:       answered && !found.Incomplete && !done.missedPartitions,
-				reachedLeaders: answered && !found.unreached && !done.missedLeaders,
+		disputed, responded := finding.disputedBy[shard]
+		if !slices.ContainsFunc(disputed, func(id int64) bool { return done.unapplied[id] }) {
+			results[shard] = recoveryCheckResult{
+				complete:       responded && !found.Incomplete && !done.missedPartitions,
+				reachedLeaders: responded && !found.unreached && !done.missedLeaders,
 			}
 		}
 	}
 	return results, done.unfinished
 }
 
-// anyOffline tells whether a partition that a survey needs has no leader.
+// anyOffline tells whether a partition that a recovery check needs has no leader.
 func anyOffline(img *metadata.Image) bool {
 	return slices.ContainsFunc(img.Topics(), func(t *metadata.Topic) bool {
 		return hasOwnTransactions(img, t) && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader })
@@ -152,20 +155,21 @@ func knows(img *metadata.Image, topic string, partition, leaderEpoch int32) bool
 }
 
 // release has no timeout, because a shard that missed it would wait for good.
-func (r *Reconciler) release(ctx context.Context, shard int32, asked surveyRequest, complete bool) {
+func (r *Reconciler) release(ctx context.Context, shard int32, asked recoveryCheckRequest, complete bool) {
 	r.releases.Go(func() {
-		// After an error the shard has gone, or it loads again and asks for another survey.
+		// After an error the shard has gone, or it loads again and asks for another recovery check.
 		_, err := r.o.Transactions.Call(ctx, shard, func(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 			return s.Release(now, t, asked.Survey, complete)
 		})
 		if complete && err == nil {
-			r.noteSurveyed(shard, asked.leaderEpoch)
+			r.noteRecoveryChecked(shard, asked.leaderEpoch)
 		}
 	})
 }
 
-// noteSurveyed spares a shard another survey if it loads again in the same leader epoch, as after a failed append.
-func (r *Reconciler) noteSurveyed(shard, leaderEpoch int32) {
+// noteRecoveryChecked spares a shard another recovery check if the shard loads again in the same leader epoch, as after a
+// failed append.
+func (r *Reconciler) noteRecoveryChecked(shard, leaderEpoch int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if election := r.elections[shard]; election.Epoch == leaderEpoch {

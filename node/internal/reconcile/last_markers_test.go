@@ -11,13 +11,13 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 )
 
-func searchAll(t *testing.T, p *tiertest.Partition, q partitionsQuestion, timeLeft time.Duration) []txn.Trail {
+func searchAll(t *testing.T, p *tiertest.Partition, q partitionsRequest, timeLeft time.Duration) []txn.Trail {
 	t.Helper()
 	producers, err := producersOf(p.Partition, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	trails, err := q.findTrails(t.Context(), p.Partition, p.End(), producers, time.Now().Add(timeLeft))
+	trails, err := q.findLastMarkers(t.Context(), p.Partition, p.End(), producers, time.Now().Add(timeLeft))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestSearchGoesFarOnlyWithTimeAndNeed(t *testing.T) {
 		"the marker is older than the transaction": {sinceMs: 1002, timeLeft: time.Hour},
 		"a cutover must not depend on its speed":   {sinceMs: 1000, timeLeft: time.Hour, link: "source"},
 	} {
-		q := partitionsQuestion{Scope: Scope{Link: c.link}, Producers: map[int64]horizon{7: {Ms: c.sinceMs}}}
+		q := partitionsRequest{Scope: Scope{Link: c.link}, Producers: map[int64]horizon{7: {Ms: c.sinceMs}}}
 		if got := searchAll(t, p, q, c.timeLeft); len(got) != c.trails {
 			t.Errorf("%s: %+v", name, got)
 		}
@@ -81,7 +81,7 @@ func TestSearchIsCompleteOnlyWithProof(t *testing.T) {
 		if c.receipt > 0 {
 			h.Receipts = []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: txn.Position{LeaderEpoch: p.Snapshot().LeaderEpoch, Offset: c.receipt}}}
 		}
-		got := searchAll(t, p, partitionsQuestion{Producers: map[int64]horizon{c.producer: h}}, c.timeLeft)
+		got := searchAll(t, p, partitionsRequest{Producers: map[int64]horizon{c.producer: h}}, c.timeLeft)
 		if len(got) != 1 || got[0].Whole || got[0].CoversStart != c.complete {
 			t.Errorf("%s: %+v", name, got)
 		}
@@ -98,7 +98,7 @@ func TestSearchFindsTheRecordsOfARepairedMarker(t *testing.T) {
 	p.Abort(7)
 	p.Fill(1, 10)
 	p.Abort(7)
-	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: lost}}}}}
+	q := partitionsRequest{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{{Log: txn.LogID{Topic: p.TopicID()}, End: lost}}}}}
 	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || got[0].Ends[0].Began.Offset != 0 {
 		t.Errorf("%+v", got)
 	}
@@ -116,7 +116,7 @@ func TestOldTimestampsEndNoSearchThatLacksItsProof(t *testing.T) {
 	p.Fill(220, 180<<10)
 	continueTransaction(t, p, 7, 1)
 	p.Abort(7)
-	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1220}}}
+	q := partitionsRequest{Producers: map[int64]horizon{7: {Ms: 1220}}}
 	if got := searchAll(t, p, q, time.Hour); len(got) != 1 || !got[0].CoversStart {
 		t.Errorf("%+v", got)
 	}
@@ -130,7 +130,7 @@ func TestTransactionBeginsAfterTheReceipt(t *testing.T) {
 	p.Abort(7)
 	p.Fill(30, 10) // a search reads this much even when the time is up
 	receipt := txn.Receipt{Log: txn.LogID{Topic: p.TopicID()}, End: txn.Position{LeaderEpoch: p.LeaderEpoch(), Offset: 1}}
-	q := partitionsQuestion{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{receipt}}}}
+	q := partitionsRequest{Producers: map[int64]horizon{7: {Ms: 1000, Receipts: []txn.Receipt{receipt}}}}
 	for _, timeLeft := range []time.Duration{0, time.Hour} {
 		if got := searchAll(t, p, q, timeLeft); len(got) != 1 || got[0].Ends[0].Began != receipt.End {
 			t.Errorf("with %v left: %+v", timeLeft, got)

@@ -15,26 +15,26 @@ import (
 
 // How a decision reaches the partitions and the coordinators.
 
-type endQuestion struct {
+type endRequest struct {
 	Scope
 	Endings []txn.Ending `json:"Endings"`
 }
 
 // EndAll has the leaders write the markers that end transactions.
 func (r *Reconciler) EndAll(ctx context.Context, scope Scope, img *metadata.Image, endings []txn.Ending) error {
-	questions := map[int32]endQuestion{}
+	requests := map[int32]endRequest{}
 	for _, e := range endings {
 		if !scope.running() && !img.Link().HoldsLogs() {
 			e.MarkerEpoch = e.Epoch // no coordinator here knows the producer, which fences it
 		}
 		leader, _ := img.Topic(e.Partition.Topic).LeaderOf(e.Partition.Partition)
-		questions[leader] = endQuestion{scope, append(questions[leader].Endings, e)}
+		requests[leader] = endRequest{scope, append(requests[leader].Endings, e)}
 	}
-	_, err := endCall.AskEach(ctx, r.o.Calls, questions)
+	_, err := endCall.AskEach(ctx, r.o.Calls, requests)
 	return err
 }
 
-func (r *Reconciler) endHere(ctx context.Context, q endQuestion) (done bool, _ error) {
+func (r *Reconciler) endHere(ctx context.Context, q endRequest) (done bool, _ error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
 		return false, err
 	}
@@ -157,52 +157,52 @@ func (r *Reconciler) report(scope Scope, t *tally) {
 		Msg("ended transactions that no coordinator would have ended: a partition or __transaction_state has lost its newest records")
 }
 
-type verdictQuestion struct {
+type verdictRequest struct {
 	Scope
 	Shards  []int32     `json:"Shards"`
 	Verdict txn.Verdict `json:"Verdict"`
 }
 
-func verdictQuestions(scope Scope, byLeader map[int32][]int32, verdict txn.Verdict) map[int32]verdictQuestion {
-	questions := map[int32]verdictQuestion{}
+func verdictRequests(scope Scope, byLeader map[int32][]int32, verdict txn.Verdict) map[int32]verdictRequest {
+	requests := map[int32]verdictRequest{}
 	for id, shards := range byLeader {
-		questions[id] = verdictQuestion{scope, shards, verdict}
+		requests[id] = verdictRequest{scope, shards, verdict}
 	}
-	return questions
+	return requests
 }
 
-func (q *verdictQuestion) settle(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+func (q *verdictRequest) apply(s *txn.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 	return s.Settle(now, t, &q.Verdict)
 }
 
 // SendVerdict tells shards of the transaction coordinator, listed by their leaders, how a link's transactions ended.
 func (r *Reconciler) SendVerdict(ctx context.Context, img *metadata.Image, byLeader map[int32][]int32, verdict txn.Verdict) error {
-	_, err := verdictCall.AskEach(ctx, r.o.Calls, verdictQuestions(OfLink(img), byLeader, verdict))
+	_, err := verdictCall.AskEach(ctx, r.o.Calls, verdictRequests(OfLink(img), byLeader, verdict))
 	return err
 }
 
-func (r *Reconciler) takeVerdict(ctx context.Context, q verdictQuestion) (done bool, _ error) {
+func (r *Reconciler) takeVerdict(ctx context.Context, q verdictRequest) (done bool, _ error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
 		return false, err
 	}
-	_, err := ChangeShards(ctx, r, q.Scope, r.o.Transactions, q.Shards, func(int32) runtime.Handler[*txn.Shard] { return q.settle })
+	_, err := ChangeShards(ctx, r, q.Scope, r.o.Transactions, q.Shards, func(int32) runtime.Handler[*txn.Shard] { return q.apply })
 	return true, err
 }
 
-// settled lists the producers whose verdict is committed.
-type settled struct {
+// appliedVerdict lists the producers whose verdict is committed.
+type appliedVerdict struct {
 	Producers []int64 `json:"Producers"`
 	Complete  bool    `json:"Complete"`
 }
 
 // takeRepair is takeVerdict for a running cluster, where some shards may be unavailable.
-func (r *Reconciler) takeRepair(ctx context.Context, q verdictQuestion) (all settled, _ error) {
+func (r *Reconciler) takeRepair(ctx context.Context, q verdictRequest) (all appliedVerdict, _ error) {
 	if _, err := r.Await(ctx, q.Scope); err != nil {
 		return all, err
 	}
 	var mu sync.Mutex
 	all.Complete = tryShards(ctx, q.Shards, repairTimeout, func(ctx context.Context, shard int32) error {
-		v, err := r.o.Transactions.Call(ctx, shard, Within(r, q.Scope, q.settle))
+		v, err := r.o.Transactions.Call(ctx, shard, Within(r, q.Scope, q.apply))
 		producers, _ := v.([]int64)
 		mu.Lock()
 		defer mu.Unlock()

@@ -13,8 +13,8 @@ import (
 // electionPause is the time between two attempts.
 const electionPause = 100 * time.Millisecond
 
-// untilAnswered repeats a call while the store's members elect a leader, as they do when nodes start.
-func untilAnswered(ctx context.Context, call func() error) error {
+// untilAvailable repeats a call while the store's members elect a leader, as they do when nodes start.
+func untilAvailable(ctx context.Context, call func() error) error {
 	for {
 		err := call()
 		if !errors.Is(err, metadata.ErrUnavailable) && !errors.Is(err, metadata.ErrCompacted) {
@@ -28,7 +28,7 @@ func untilAnswered(ctx context.Context, call func() error) error {
 
 // List reads the keys with a prefix.
 func List(ctx context.Context, store metadata.Store, prefix string) (kvs []metadata.KV, revision int64, err error) {
-	err = untilAnswered(ctx, func() (err error) {
+	err = untilAvailable(ctx, func() (err error) {
 		kvs, revision, err = store.Get(ctx, prefix)
 		return err
 	})
@@ -48,7 +48,7 @@ func LoadImage(ctx context.Context, store metadata.Store) (*metadata.Image, erro
 func Commit(ctx context.Context, store metadata.Store, txns ...metadata.Txn) (all bool, err error) {
 	for _, txn := range txns {
 		var result metadata.TxnResult
-		err := untilAnswered(ctx, func() (err error) {
+		err := untilAvailable(ctx, func() (err error) {
 			result, err = store.Txn(ctx, txn)
 			return err
 		})

@@ -14,10 +14,10 @@ func (api API) launcher() *hooks.Launcher {
 	if api.Launcher != nil {
 		return api.Launcher
 	}
-	refuse := func(context.Context, int32) error {
+	reject := func(context.Context, int32) error {
 		return errors.New("only gregor dev stops and starts brokers on request")
 	}
-	return &hooks.Launcher{StopBroker: refuse, StartBroker: refuse, Reset: api.Reset}
+	return &hooks.Launcher{StopBroker: reject, StartBroker: reject, Reset: api.Reset}
 }
 
 // withBroker serves a request whose body names a broker.

@@ -39,7 +39,7 @@ func (api API) postTopic(w http.ResponseWriter, r *http.Request) {
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics, req.TimeoutMillis = append(req.Topics, one), int32(timeout.Milliseconds())
-	var refusal *kerr.Error
+	var rejection *kerr.Error
 	switch err := api.CreateTopics(r.Context(), req); {
 	case err == nil:
 		if made := api.Controller.Image().Topic(t.Name); made != nil {
@@ -48,7 +48,7 @@ func (api API) postTopic(w http.ResponseWriter, r *http.Request) {
 		adminhttp.Reply(w, http.StatusCreated, t)
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		adminhttp.Refuse(w, http.StatusConflict, err)
-	case errors.As(err, &refusal) && !refusal.Retriable:
+	case errors.As(err, &rejection) && !rejection.Retriable:
 		adminhttp.Refuse(w, http.StatusBadRequest, err)
 	default:
 		adminhttp.Refuse(w, http.StatusServiceUnavailable, err)

@@ -100,7 +100,7 @@ func (u *Dir) Apply(ctx context.Context) error {
 	}
 	maps.DeleteFunc(u.matched, func(id metadata.ScramID, m matchedPassword) bool { return files.passwords[id.User] != m.password })
 	// A request may name each user only once.
-	return errors.Join(errors.Join(files.refused...),
+	return errors.Join(errors.Join(files.rejected...),
 		u.applyMechanism(ctx, metadata.ScramSHA512, files.passwords), u.applyMechanism(ctx, metadata.ScramSHA256, files.passwords))
 }
 

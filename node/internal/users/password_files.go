@@ -19,8 +19,8 @@ const (
 // passwordFiles is what a folder with one file for each user holds.
 type passwordFiles struct {
 	passwords map[string]string
-	// refused has a reason for each file that holds no password.
-	refused []error
+	// rejected has an error for each file that holds no password.
+	rejected []error
 }
 
 // readPasswordFiles fails unless it could read everything, so that an I/O error deletes no user.
@@ -34,7 +34,7 @@ func readPasswordFiles(dir string) (*passwordFiles, error) {
 		if strings.HasPrefix(e.Name(), ".") { // Kubernetes keeps the versions of a Secret under such names
 			continue
 		}
-		if len(files.passwords)+len(files.refused) == maxPasswordFiles {
+		if len(files.passwords)+len(files.rejected) == maxPasswordFiles {
 			return nil, fmt.Errorf("%s has more than %d users", dir, maxPasswordFiles)
 		}
 		path := filepath.Join(dir, e.Name())
@@ -46,7 +46,7 @@ func readPasswordFiles(dir string) (*passwordFiles, error) {
 			return nil, err
 		}
 		if password, err := parsePassword(data); err != nil {
-			files.refused = append(files.refused, fmt.Errorf("%q %w", path, err))
+			files.rejected = append(files.rejected, fmt.Errorf("%q %w", path, err))
 		} else {
 			files.passwords[e.Name()] = password
 		}

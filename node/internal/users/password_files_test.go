@@ -38,7 +38,7 @@ func TestPasswordFiles(t *testing.T) {
 	if !maps.Equal(files.passwords, map[string]string{"saved": `sesame ä"`, "linked": "sesame"}) {
 		t.Errorf("%q", files.passwords)
 	}
-	if said := fmt.Sprint(files.refused); len(files.refused) != 6 || strings.Contains(said, "sesame") || !strings.Contains(said, "UTF-16") {
+	if said := fmt.Sprint(files.rejected); len(files.rejected) != 6 || strings.Contains(said, "sesame") || !strings.Contains(said, "UTF-16") {
 		t.Error(said)
 	}
 	for i := range maxPasswordFiles {

@@ -60,8 +60,8 @@ type Source struct {
 	Counters func(add func(name, help string, value int64, labels []string, values ...string))
 }
 
-// patience bounds how long a scrape waits for groups and for other brokers.
-const patience = 2 * time.Second
+// scrapeTimeout limits how long a scrape waits for groups and for other brokers.
+const scrapeTimeout = 2 * time.Second
 
 // Collector is a prometheus.Collector of a broker's numbers under Kafka's names. It is also an
 // http.Handler, which needs far less memory than a prometheus.Registry.

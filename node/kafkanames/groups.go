@@ -16,7 +16,7 @@ import (
 // groups tells how far the groups are that this broker coordinates. Where the partitions end
 // that other brokers lead, these are asked, once each.
 func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map[int32]int64) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	groups := c.s.Groups(ctx)
 	var asking sync.WaitGroup
@@ -27,7 +27,7 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 	all := groupSet{held: groups, unread: unread}
 	if c.s.OtherGroups != nil {
 		all.others = c.s.OtherGroups(groups)
-		left := timeBudget(patience)
+		left := timeBudget(scrapeTimeout)
 		for some := range all.others {
 			left.spend(func(ctx context.Context) { c.askOthers(ctx, img, some, ends) })
 		}
@@ -145,9 +145,9 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 	ages := func(groups []group.Progress, unread map[lag.Position]lag.Unread) {
 		const help = "Age of the first record that the group has not read, 0 if it has read all."
 		eachOffset(groups, "gregor_group_lag_seconds", help, func(at lag.Position) (float64, bool) {
-			first, answered := unread[at]
+			first, responded := unread[at]
 			age, ok := first.Age(now)
-			return age.Seconds(), ok && answered
+			return age.Seconds(), ok && responded
 		})
 	}
 	ages(all.held, all.unread)
@@ -182,10 +182,10 @@ func (c *Collector) askOthers(ctx context.Context, img *metadata.Image, groups [
 			for topic, partitions := range topics {
 				of[topic] = sorted(partitions)
 			}
-			answer := c.s.Ends(ctx, leader, of)
+			response := c.s.Ends(ctx, leader, of)
 			mu.Lock()
 			defer mu.Unlock()
-			for topic, partitions := range answer {
+			for topic, partitions := range response {
 				if ends[topic] == nil {
 					ends[topic] = map[int32]int64{}
 				}

@@ -135,8 +135,8 @@ func readBounded(dst []byte, r io.Reader, limit int) ([]byte, error) {
 		if len(dst) == cap(dst) {
 			dst = grow(dst, min(max(len(dst)-base, 4<<10), limit-(len(dst)-base)+1))
 		}
-		room := dst[len(dst):min(cap(dst), base+limit+1)]
-		n, err := r.Read(room)
+		spare := dst[len(dst):min(cap(dst), base+limit+1)]
+		n, err := r.Read(spare)
 		dst = dst[:len(dst)+n]
 		if len(dst)-base > limit {
 			return dst, ErrTooLarge

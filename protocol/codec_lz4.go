@@ -64,16 +64,16 @@ func compressLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 // appendLZ4Block appends a block, stored as is if compression does not pay.
 func appendLZ4Block(dst []byte, level int, block []byte) ([]byte, error) {
 	sizeAt := len(dst)
-	bound := lz4.CompressBlockBound(len(block)) // with less room, the library may fail
+	bound := lz4.CompressBlockBound(len(block)) // with less space, the library may fail
 	dst = slices.Grow(dst, 4+bound)             // doubling: there are many blocks
-	room := dst[sizeAt+4 : sizeAt+4+bound]
-	n, err := compressLZ4Block(room, level, block)
+	spare := dst[sizeAt+4 : sizeAt+4+bound]
+	n, err := compressLZ4Block(spare, level, block)
 	if err != nil {
 		return dst, err
 	}
 	size := uint32(n)
 	if n == 0 || n >= len(block) {
-		n = copy(room, block)
+		n = copy(spare, block)
 		size = uint32(n) | lz4Stored
 	}
 	dst = dst[:sizeAt+4+n]
@@ -81,13 +81,13 @@ func appendLZ4Block(dst []byte, level int, block []byte) ([]byte, error) {
 	return dst, nil
 }
 
-func compressLZ4Block(room []byte, level int, block []byte) (int, error) {
+func compressLZ4Block(dst []byte, level int, block []byte) (int, error) {
 	if level <= 0 || level == lz4DefaultLevel {
-		return lz4.CompressBlock(block, room, nil)
+		return lz4.CompressBlock(block, dst, nil)
 	}
 	level = min(level, lz4HighestLevel) // Kafka has 17, this compressor 9
 	// lz4's levels are search depths: 2^9 for level 1, 2^17 for level 9.
-	return lz4.CompressBlockHC(block, room, lz4.CompressionLevel(1<<(8+level)), nil, nil)
+	return lz4.CompressBlockHC(block, dst, lz4.CompressionLevel(1<<(8+level)), nil, nil)
 }
 
 // lz4Frame is what a frame's header says.
@@ -174,9 +174,9 @@ func (f *lz4Frame) nextBlock(src []byte, n int) (block, rest []byte, err error) 
 }
 
 func (f *lz4Frame) appendBlock(dst []byte, base int, block []byte, stored bool, limit int) ([]byte, error) {
-	room := limit - (len(dst) - base)
+	bytesLeft := limit - (len(dst) - base)
 	if stored {
-		if len(block) > room {
+		if len(block) > bytesLeft {
 			return dst, ErrTooLarge
 		}
 		return append(dst, block...), nil
@@ -184,10 +184,10 @@ func (f *lz4Frame) appendBlock(dst []byte, base int, block []byte, stored bool, 
 	// What the block holds is known only once it is decoded, so it gets what
 	// it could hold at most, and one byte more than the limit to show that
 	// it is over.
-	want := min(f.blockMax, lz4MaxRatio*len(block), room+1)
+	want := min(f.blockMax, lz4MaxRatio*len(block), bytesLeft+1)
 	start := len(dst)
 	if cap(dst)-start < want {
-		dst = grow(dst, max(want, min(start-base, room+1)))
+		dst = grow(dst, max(want, min(start-base, bytesLeft+1)))
 	}
 	var window []byte
 	if f.flags&lz4FlagIndependent == 0 {
@@ -195,11 +195,11 @@ func (f *lz4Frame) appendBlock(dst []byte, base int, block []byte, stored bool, 
 	}
 	n, err := lz4.UncompressBlockWithDict(block, dst[start:start+want:start+want], window)
 	switch {
-	case err != nil && want > room:
-		return dst, ErrTooLarge // the one that ran out may have been the room
+	case err != nil && want > bytesLeft:
+		return dst, ErrTooLarge // the one that ran out may have been the limit
 	case err != nil:
 		return dst, err
-	case n > room:
+	case n > bytesLeft:
 		return dst, ErrTooLarge
 	}
 	return dst[:start+n], nil

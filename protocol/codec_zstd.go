@@ -79,16 +79,16 @@ func decompressZstd(dst, src []byte, limit int) ([]byte, error) {
 	defer zstdDecoders.Put(d)
 
 	start := len(dst)
-	for room := max(8*len(src), 32<<10, cap(dst)-start-zstdSlack); ; room *= 4 {
-		room = max(min(room, most, limit), 0)
-		dst = grow(dst, room+zstdSlack)
-		out, err := d.DecodeAll(src, dst[start:start:start+room+zstdSlack])
+	for capacity := max(8*len(src), 32<<10, cap(dst)-start-zstdSlack); ; capacity *= 4 {
+		capacity = max(min(capacity, most, limit), 0)
+		dst = grow(dst, capacity+zstdSlack)
+		out, err := d.DecodeAll(src, dst[start:start:start+capacity+zstdSlack])
 		switch {
 		case err == nil && len(out) <= limit:
 			return dst[:start+len(out)], nil
-		case room == most:
+		case capacity == most:
 			return dst, err
-		case room >= limit:
+		case capacity >= limit:
 			return dst, ErrTooLarge
 		}
 	}

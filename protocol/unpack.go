@@ -126,9 +126,8 @@ func (u *unpacker) piece(first bool) ([]byte, error) {
 	return nil, errCodec
 }
 
-// room is how much a piece may be: one byte more than the limit shows that there
-// is more.
-func (u *unpacker) room() int { return u.limits.Total - u.total + 1 }
+// maxPieceBytes is the largest size of the next piece. One byte beyond the limit shows that there is more data.
+func (u *unpacker) maxPieceBytes() int { return u.limits.Total - u.total + 1 }
 
 // piecesOf makes the buffer one of n bytes.
 func (u *unpacker) piecesOf(n int) {
@@ -263,7 +262,7 @@ func (u *unpacker) zstdPiece(first bool) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case content <= min(zstdAtOnce, u.room()):
+	case content <= min(zstdAtOnce, u.maxPieceBytes()):
 		u.piecesOf(content + zstdSlack)
 		return decompressZstd(u.buf[:0], u.src, content)
 	case window > u.limits.Memory:

@@ -17,16 +17,16 @@ const (
 
 // xxh32Digest hashes what comes piece by piece.
 type xxh32Digest struct {
-	lanes [4]uint32
-	tail  [16]byte // what does not fill the lanes yet
-	held  int      // of tail
-	total uint32
+	accumulators [4]uint32
+	tail         [16]byte // the bytes that do not fill the accumulators yet
+	held         int      // of tail
+	total        uint32
 }
 
 func newXXH32() xxh32Digest {
-	d := xxh32Digest{lanes: [4]uint32{xxh32p1, xxh32p2, 0, 0}}
-	d.lanes[0] += xxh32p2 // these wrap around, which constants may not
-	d.lanes[3] -= xxh32p1
+	d := xxh32Digest{accumulators: [4]uint32{xxh32p1, xxh32p2, 0, 0}}
+	d.accumulators[0] += xxh32p2 // these wrap around, which constants may not
+	d.accumulators[3] -= xxh32p1
 	return d
 }
 
@@ -54,21 +54,21 @@ func (d *xxh32Digest) write(b []byte) {
 // mix takes whole stripes of 16 bytes in.
 func (d *xxh32Digest) mix(b []byte) {
 	le := binary.LittleEndian
-	v1, v2, v3, v4 := d.lanes[0], d.lanes[1], d.lanes[2], d.lanes[3]
+	v1, v2, v3, v4 := d.accumulators[0], d.accumulators[1], d.accumulators[2], d.accumulators[3]
 	for ; len(b) >= 16; b = b[16:] {
 		v1 = bits.RotateLeft32(v1+le.Uint32(b)*xxh32p2, 13) * xxh32p1
 		v2 = bits.RotateLeft32(v2+le.Uint32(b[4:])*xxh32p2, 13) * xxh32p1
 		v3 = bits.RotateLeft32(v3+le.Uint32(b[8:])*xxh32p2, 13) * xxh32p1
 		v4 = bits.RotateLeft32(v4+le.Uint32(b[12:])*xxh32p2, 13) * xxh32p1
 	}
-	d.lanes = [4]uint32{v1, v2, v3, v4}
+	d.accumulators = [4]uint32{v1, v2, v3, v4}
 }
 
 func (d *xxh32Digest) sum() uint32 {
 	h := d.total
 	if d.total >= 16 {
-		h += bits.RotateLeft32(d.lanes[0], 1) + bits.RotateLeft32(d.lanes[1], 7) +
-			bits.RotateLeft32(d.lanes[2], 12) + bits.RotateLeft32(d.lanes[3], 18)
+		h += bits.RotateLeft32(d.accumulators[0], 1) + bits.RotateLeft32(d.accumulators[1], 7) +
+			bits.RotateLeft32(d.accumulators[2], 12) + bits.RotateLeft32(d.accumulators[3], 18)
 	} else {
 		h += xxh32p5
 	}

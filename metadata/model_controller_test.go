@@ -135,7 +135,7 @@ func (c *checker) decide(s *state, q question) {
 		}
 	}
 	if s.offline != 0 && s.leader != 0 {
-		s.offline &= s.isr | s.elr // lane.go, othersHave
+		s.offline &= s.isr | s.elr // replication/log_dir_worker.go, othersHave
 	}
 	c.advance(s)
 }

@@ -115,10 +115,10 @@ func (w *ColdWait) BeginPass() {
 	w.pass, w.loads, w.bytes, w.missedPending = len(w.joined), 0, 0, false
 }
 
-// MayLoad reports whether the next read may start a load, if the response has room for so many more bytes. A request loads about as
-// much as its response can take.
-func (w *ColdWait) MayLoad(room int) bool {
-	return w.loads == 0 || w.bytes < room && w.loads < mostLoadsOfRequest
+// MayLoad reports whether the next read may start a load, if the response can take bytesLeft more bytes. A request loads
+// about as much as its response can take.
+func (w *ColdWait) MayLoad(bytesLeft int) bool {
+	return w.loads == 0 || w.bytes < bytesLeft && w.loads < mostLoadsOfRequest
 }
 
 // Add reports whether the error of a read at an offset is Pending. It then joins the load, and notes the load in ask.

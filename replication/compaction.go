@@ -16,7 +16,7 @@ import (
 // This file is the part of leaders and followers in the rules of internal/compaction.
 
 // applyCompactionRules takes over whether the cluster has raised metadata.CompactionFeature.
-func (l *lane) applyCompactionRules(p *Partition, img *metadata.Image) {
+func (l *logDirWorker) applyCompactionRules(p *Partition, img *metadata.Image) {
 	if err := p.setCompactionRules(!img.LegacyCompaction()); err != nil {
 		l.m.opts.Log.Error().Err(err).Stringer("partition", p.TopicPartition()).Msg("cannot change the compaction rules of the log")
 	}
@@ -241,7 +241,7 @@ func (p *Partition) startOver(epoch int32, asked int64, reason compaction.Reason
 
 // emptyLog is the start of a new copy. The caller holds role exclusively.
 func (p *Partition) emptyLog(log *storage.Log, reason compaction.Reason, keepStray bool) error {
-	err := p.cut(log, func() error { return log.StartOver(reason.String(), keepStray) })
+	err := p.shortenLog(log, func() error { return log.StartOver(reason.String(), keepStray) })
 	if err == nil {
 		p.env.startOvers[reason].Add(1)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // This file has the rules of version 0.4.0, which apply until the cluster raises metadata.CompactionFeature. The leader of a mirror
-// topic always follows the second rule, because its source sends no compaction state (shadow_removals.go). COMPAT(0.4)
+// topic always follows the second rule, because its source sends no compaction state (mirror_removals.go). COMPAT(0.4)
 //
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has a record and never gets
 // the tombstone or the marker that cancels it would show a deleted key or an aborted record, or keep a transaction open for
@@ -98,8 +98,8 @@ type unbrokenCopy struct {
 	heardMs     atomic.Int64
 }
 
-// copyGoesOn notes that the leader has answered, and reports whether the replica is in an unbroken copy.
-func (p *Partition) copyGoesOn() bool {
+// copyContinues notes that the leader has answered, and reports whether the replica is in an unbroken copy.
+func (p *Partition) copyContinues() bool {
 	c := p.catchUp.unbroken.Load()
 	if c == nil {
 		return false
@@ -132,7 +132,7 @@ func (p *Partition) missesRemoval(log *storage.Log, f *Fetched) bool {
 	leader := p.state.leader
 	brokerEpoch, _ := p.env.brokerState(leader)
 	if c := p.catchUp.unbroken.Load(); c != nil && c.leader == leader && c.brokerEpoch == brokerEpoch &&
-		(p.state.link == nil || p.isLeader() || c.leaderEpoch == p.state.leaderEpoch) && p.copyGoesOn() { // a shadow's leader starts over in a new epoch
+		(p.state.link == nil || p.isLeader() || c.leaderEpoch == p.state.leaderEpoch) && p.copyContinues() { // a shadow's leader starts over in a new epoch
 		return false
 	}
 	// The records that an old log has copied since do not make it young: their timestamps may lie in the future.
@@ -181,7 +181,7 @@ func (f *fetcher) confirmCopies() {
 	defer f.mu.Unlock()
 	for _, n := range f.parts {
 		if n.failures == 0 && n.inSession {
-			n.p.copyGoesOn()
+			n.p.copyContinues()
 		}
 	}
 }

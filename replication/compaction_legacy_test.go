@@ -163,10 +163,10 @@ func TestThrottledCopyIsNotInterrupted(t *testing.T) {
 		slowCopy(a, b, func() {})
 		f := newFetcher(nil, fetchConfig{}, nil, zerolog.Nop())
 		f.follow(b.Partition, 1)
-		f.locate(f.news[0], new(FetchRequest)) // enters the session
+		f.locate(f.changed[0], new(FetchRequest)) // enters the session
 		for range 60 {
 			time.Sleep(10 * time.Second)
-			f.answered(t.Context(), &FetchResponse{SessionID: 9}, 1)
+			f.processResponse(t.Context(), &FetchResponse{SessionID: 9}, 1)
 		}
 		b.catchUp(a)
 		b.want(0, append([]string{"deleted"}, a.keys()...)...)
@@ -181,7 +181,7 @@ func TestCopyThatTheFollowerHoldsBackIsInterrupted(t *testing.T) {
 		f.follow(b.Partition, 1)
 		for range 60 {
 			time.Sleep(10 * time.Second)
-			f.answered(t.Context(), &FetchResponse{SessionID: 9}, 1)
+			f.processResponse(t.Context(), &FetchResponse{SessionID: 9}, 1)
 		}
 		a.clean()
 		b.catchUp(a)

@@ -83,9 +83,9 @@ func (l *leadership) hasSuccessor() bool {
 	return part.Successor(l.degradation) != metadata.NoLeader
 }
 
-// refusedForFullFollower is a *storage.FullError if the ISR would be too small without a follower whose disk is full.
-// That follower must keep the rest of its space for markers. Internal topics may use the reserve.
-func (l *leadership) refusedForFullFollower(origin storage.Origin) error {
+// checkFullFollowers returns a *storage.FullError if the ISR would be too small without a follower whose disk is full. That
+// follower must keep the rest of its space for markers. Internal topics may use the reserve.
+func (l *leadership) checkFullFollowers(origin storage.Origin) error {
 	if l.env.degradedImage() == nil || origin != storage.Client || l.internal {
 		return nil
 	}

@@ -31,8 +31,8 @@ func unlessStalled(p *Partition) (*Partition, error) {
 	return p, nil
 }
 
-// watchDir makes the dirHealth of a lane.
-func (m *Manager) watchDir(l *lane) *dirHealth {
+// watchDir makes the dirHealth of a worker.
+func (m *Manager) watchDir(l *logDirWorker) *dirHealth {
 	log := m.opts.Log.With().Str("dir", l.dir).Logger()
 	return newDirHealth(m.opts.Logs.Watch(l.dir), dirEvents{
 		timeout: func() time.Duration { return m.opts.Config.Duration("log.dir.stall.timeout.ms") },
@@ -107,7 +107,7 @@ func (p *Partition) resumeAfterStall() {
 }
 
 func (m *Manager) healthOf(dir string) *dirHealth {
-	for _, l := range m.lanes {
+	for _, l := range m.workers {
 		if l.dir == dir {
 			return l.health
 		}
@@ -124,7 +124,7 @@ func (m *Manager) BulkInDir(dir string, step func() error) error {
 
 // Stalled says whether a log directory hangs now.
 func (m *Manager) Stalled() bool {
-	return slices.ContainsFunc(m.lanes, func(l *lane) bool { return l.health.Stalled() })
+	return slices.ContainsFunc(m.workers, func(l *logDirWorker) bool { return l.health.Stalled() })
 }
 
 // DirDegradation says why the replicas of a log directory are degraded.
@@ -155,9 +155,9 @@ func (m *Manager) reportDegraded() {
 // degradedReplicas reports for all replicas the reason of the best directory that is online, which is the best that a new replica can
 // get, and lists the replicas in worse directories. It goes by the placement, which also has the replicas whose creation hangs.
 func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
-	reasons := make(map[*dirHealth]metadata.Degradation, len(m.lanes))
+	reasons := make(map[*dirHealth]metadata.Degradation, len(m.workers))
 	var best, worst metadata.Degradation
-	for _, l := range m.lanes {
+	for _, l := range m.workers {
 		if m.opts.Logs.DirErr(l.dir) != nil {
 			continue // its replicas are reported as offline
 		}
@@ -172,7 +172,7 @@ func (m *Manager) degradedReplicas() metadata.DegradedReplicas {
 	}
 	img := m.image.Load()
 	some := map[metadata.Degradation]metadata.Replicas{}
-	m.placement.each(func(topic string, n int32, l *lane) {
+	m.placement.each(func(topic string, n int32, l *logDirWorker) {
 		h, t := l.health, img.Topic(topic)
 		if p := m.host(topic).partition(n); p != nil {
 			h = p.dirHealth.Load() // it may have been moved

@@ -3,11 +3,11 @@
 //
 // # Source files
 //
-// Begin with partition.go: a Partition is one log with its role, epoch and high watermark. Then read manager.go and lane.go: the
-// Manager has the partitions of this broker, in a lane (worker) for each log directory.
+// Begin with partition.go: a Partition is one log with its role, epoch and high watermark. Then read manager.go and log_dir_worker.go: the
+// Manager has the partitions of this broker, in a logDirWorker for each log directory.
 //
 //	pure rules         isr.go watermark.go epoch.go have no clock and no lock
-//	applying metadata  manager.go, placement.go (which lane), lane.go, role.go (one partition); reopen.go retries logs
+//	applying metadata  manager.go, placement.go (which worker), log_dir_worker.go, role.go (one partition); reopen.go retries logs
 //	a role's state     leadership.go following.go atomic_role.go
 //	writes             partition.go append_group.go sync_background.go transactions.go delete.go
 //	reads              read.go follower_reads.go log_start.go; volume.go counts the traffic
@@ -21,7 +21,7 @@
 //	                   several directories without waiting for one; moves.go moves replicas between them
 //	compaction         compaction*.go keep the replicas of a compacted partition equal
 //	the bucket         tiered*.go; cold*.go read from it; hold.go stops the high watermarks for a restore point
-//	mirror topics      shadow*.go: a leader that copies another cluster is a shadow
+//	mirror topics      mirror*.go: a leader that copies another cluster; exported names call it a shadow
 //
 // # State and roles
 //
@@ -46,31 +46,31 @@
 // the waiters. For each log directory the package has goroutines of its own: one that applies
 // metadata while metadata is pending, one for each fetcher, one for ISR changes, and one while
 // replicas are moved to the directory. The last three kinds end with Manager.Close. The controller's
-// goroutine hands metadata to the lanes and waits for them, except for lanes whose directory is stalled.
+// goroutine hands metadata to the workers and waits for them, except for workers whose directory is stalled.
 //
 // So a stalled disk delays its own partitions, but no metadata change for other partitions. None of
 // these goroutines works on two directories, except the goroutine that moves replicas: a stalled source
 // can delay other moves to the same destination. Reporting a failed directory to the cluster
-// takes no partition's lock. The lanes need not wait for each other, for these reasons:
+// takes no partition's lock. The workers need not wait for each other, for these reasons:
 //
 //   - The order of metadata matters for a partition, and for earlier partitions with the same
-//     name; all of these partitions are in one lane (placement).
-//   - The set of topics changes for all lanes at once, before any lane begins.
-//   - All lanes see the newest image (brokers, registrations), even a lane that is behind. Like
-//     requests, a lane bases its decisions on which brokers are up now.
-//   - Each turn of a lane says whether this process was granted its registration. A lane leads
+//     name; all of these partitions are in one worker (placement).
+//   - The set of topics changes for all workers at once, before any worker begins.
+//   - All workers see the newest image (brokers, registrations), even a worker that is behind. Like
+//     requests, a worker bases its decisions on which brokers are up now.
+//   - Each turn of a worker says whether this process was granted its registration. A worker leads
 //     no partition based on an image that did not grant the registration.
-//   - A new replica gets its directory before any lane begins.
+//   - A new replica gets its directory before any worker begins.
 //
-// Acknowledgements do wait. The image is published when all lanes have applied it, except stalled
-// lanes. Manager.AwaitTopic waits for stalled lanes too.
+// Acknowledgements do wait. The image is published when all workers have applied it, except stalled
+// workers. Manager.AwaitTopic waits for stalled workers too.
 //
 // Locks are taken in this order and never in reverse:
 //
 //	Manager.degradedMu  what was reported of degraded replicas
-//	placement.mu     which partitions are in which lane
+//	placement.mu     which partitions are in which worker
 //	Manager.mu       which partitions exist
-//	lane.mu          a lane's pending work and its progress
+//	logDirWorker.mu  a worker's pending work and its progress
 //	moves.mu         which replicas are moved
 //	Copier.mu        which shadows are copied
 //	fetchers.mu      which fetcher copies what

@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// The stall watch sees nothing here: no client waits, and the lock is held as by a lane whose disk hangs.
+// The stall watch sees nothing here: no client waits, and the lock is held as by a worker whose disk hangs.
 // The clock is the real one, because a goroutine that waits for a mutex stops the simulated clock.
 func TestWalksOverAllPartitionsPassALogDirectoryThatHangs(t *testing.T) {
 	t.Parallel()

@@ -46,15 +46,15 @@ type fetcher struct {
 
 	mu    sync.Mutex
 	parts map[PartitionID]*followed
-	// news holds what has to be looked at before the next request: added,
-	// answered, or due again.
-	news []*followed
+	// changed holds the partitions to check before the next request: those that were added, were in a response, or are due
+	// again.
+	changed []*followed
 	// delayed are the partitions that are out of the session until retry.
 	delayed []*followed
 	// forgotten left the session since the last request.
 	forgotten []PartitionID
 	inSession int
-	// wake has room for one signal: news came while the goroutine slept.
+	// wake buffers one signal: changed got an entry while the goroutine slept.
 	wake chan struct{}
 	// interrupt ends the exchange under way, interrupted tells that somebody did.
 	// hurriedAt is when a long poll was cut short last, hurries that one will be.
@@ -69,20 +69,20 @@ type fetcher struct {
 	// requests counts those that were composed.
 	requests uint64
 	joining  joining
-	// unanswered is why the last exchanges with a source failed, nil if the last did not.
-	unanswered error
+	// exchangeErr is the reason why the last exchanges with a source have failed, or nil if the last exchange succeeded.
+	exchangeErr error
 	// heard is when a source answered last.
 	heard  time.Time
 	growth fetchGrowth
 
 	// Of the goroutine:
-	req      FetchRequest
-	resp     FetchResponse
-	asked    uint64 // the request under way, of requests
-	session  int32
-	epoch    int32 // of the session: 0 makes a new one
-	refused  bool  // the leader had no room for a session
-	failures int   // of exchanges in a row
+	req             FetchRequest
+	resp            FetchResponse
+	asked           uint64 // the request under way, of requests
+	session         int32
+	epoch           int32 // of the session: 0 makes a new one
+	sessionRejected bool  // the leader had no free slot for a fetch session
+	failures        int   // of exchanges in a row
 	// servedFirst is the first partition with records in the last response that had any.
 	servedFirst PartitionID
 	// confirmed is when confirmCopies last went through the partitions.
@@ -103,7 +103,7 @@ type followed struct {
 	// syncing belongs to answered, and is set while an append to the partition is put off.
 	syncing bool
 
-	queued    bool // is in news
+	queued    bool // is in fetcher.changed
 	inSession bool
 	// entered is the request with which it entered the session. Answers to earlier
 	// ones are not about it.
@@ -227,7 +227,7 @@ func (f *fetcher) forget(n *followed) {
 func (f *fetcher) enqueue(n *followed) {
 	if !n.queued {
 		n.queued = true
-		f.news = append(f.news, n)
+		f.changed = append(f.changed, n)
 	}
 }
 
@@ -255,21 +255,21 @@ func (f *fetcher) signal() {
 	f.hurry()
 }
 
-// hurry has the leader hear of the news at once, if there are any and an exchange is
-// under way that may take long. The caller holds mu.
+// hurry tells the leader about the changed partitions at once, if there are any and the current exchange may take long. The
+// caller holds mu.
 func (f *fetcher) hurry() {
-	if f.interrupt == nil || f.interrupted || f.begins || len(f.news) == 0 || f.joining.done != nil {
+	if f.interrupt == nil || f.interrupted || f.begins || len(f.changed) == 0 || f.joining.done != nil {
 		return
 	}
 	f.hurriedAt = time.Now()
 	if f.req.SessionEpoch == 0 || !f.join() {
-		f.cutShort()
+		f.interruptExchange()
 	}
 }
 
-// cutShort ends the exchange under way. What the leader answered to it is lost, so that
-// the next one begins a new session. The caller holds mu.
-func (f *fetcher) cutShort() {
+// interruptExchange ends the current exchange. The leader's response to it is lost, so the next exchange begins a new
+// session. The caller holds mu.
+func (f *fetcher) interruptExchange() {
 	f.interrupted = true
 	if f.interrupt != nil {
 		f.interrupt()
@@ -300,7 +300,7 @@ func (f *fetcher) run(ctx context.Context) {
 			err = f.resp.Err
 		}
 		if err == nil {
-			f.answered(ctx, &f.resp, f.asked)
+			f.processResponse(ctx, &f.resp, f.asked)
 		}
 		if joins {
 			err = f.joined(ctx, err)
@@ -359,11 +359,11 @@ func (f *fetcher) noteExchange(err error) {
 	defer f.mu.Unlock()
 	switch {
 	case err == nil && f.resp.Withheld:
-		f.unanswered = nil
+		f.exchangeErr = nil
 	case err == nil:
-		f.heard, f.unanswered = time.Now(), nil
+		f.heard, f.exchangeErr = time.Now(), nil
 	case f.failures > 0:
-		f.unanswered = err
+		f.exchangeErr = err
 	}
 }
 
@@ -386,7 +386,7 @@ func (f *fetcher) wasInterrupted() bool {
 	return was
 }
 
-// sleep waits for news, at the longest d; without a limit if d is negative.
+// sleep waits for a changed partition, for at most d. A negative d means no limit.
 func (f *fetcher) sleep(ctx context.Context, d time.Duration) {
 	var due <-chan time.Time
 	if d >= 0 {
@@ -433,7 +433,7 @@ func (f *fetcher) prepare(ctx context.Context) (exchange context.Context, wait t
 		f.epoch = 0 // a session ends with its last partition
 		return nil, wait, false
 	}
-	if f.refused {
+	if f.sessionRejected {
 		startBehind(r.Partitions, f.servedFirst)
 	}
 	f.asked = f.requests
@@ -441,7 +441,7 @@ func (f *fetcher) prepare(ctx context.Context) (exchange context.Context, wait t
 	if wait >= 0 {
 		r.MaxWait = min(r.MaxWait, max(wait, time.Millisecond)) // delayed partitions come back then
 	}
-	if f.begins = f.epoch == 0 && !f.refused; f.begins {
+	if f.begins = f.epoch == 0 && !f.sessionRejected; f.begins {
 		r.MaxWait = 0
 	}
 	exchange, f.interrupt = context.WithCancel(ctx) //nolint:gosec // exchanged calls it
@@ -454,13 +454,13 @@ func (f *fetcher) compose(r *FetchRequest) (wait time.Duration) {
 	f.requests++
 	r.Partitions, r.Forgotten = r.Partitions[:0], r.Forgotten[:0]
 	wait = -1
-	for i, n := range f.news {
-		f.news[i], n.queued = nil, false
+	for i, n := range f.changed {
+		f.changed[i], n.queued = nil, false
 		if f.parts[n.id] == n {
 			wait = least(wait, f.locate(n, r))
 		}
 	}
-	f.news = f.news[:0]
+	f.changed = f.changed[:0]
 	for _, id := range f.forgotten {
 		if n := f.parts[id]; n == nil || !n.inSession {
 			r.Forgotten = append(r.Forgotten, id)
@@ -601,10 +601,10 @@ func (f *fetcher) revive(now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// answered goes through the answer to a request, which is one of f.requests.
-func (f *fetcher) answered(ctx context.Context, resp *FetchResponse, request uint64) {
+// processResponse processes the response to a request, which is one of f.requests.
+func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, request uint64) {
 	f.session = resp.SessionID
-	f.refused = f.session == 0
+	f.sessionRejected = f.session == 0
 	f.epoch = nextSession(f.session, f.epoch)
 	if i := slices.IndexFunc(resp.Partitions, func(got Fetched) bool { return len(got.Records) > 0 }); i >= 0 {
 		f.servedFirst = resp.Partitions[i].PartitionID

@@ -369,9 +369,9 @@ func TestNumberOfFetchers(t *testing.T) {
 		t.Errorf("fetchers %q", clients)
 	}
 	followed := func() (total int) {
-		m.lanes[0].fetchers.mu.Lock()
-		defer m.lanes[0].fetchers.mu.Unlock()
-		for id, f := range m.lanes[0].fetchers.all {
+		m.workers[0].fetchers.mu.Lock()
+		defer m.workers[0].fetchers.mu.Unlock()
+		for id, f := range m.workers[0].fetchers.all {
 			f.mu.Lock()
 			total += len(f.parts)
 			if len(f.parts) < 2 {
@@ -385,8 +385,8 @@ func TestNumberOfFetchers(t *testing.T) {
 		t.Errorf("%d partitions are followed", n)
 	}
 	w.set(topic)
-	if n := followed(); n != 12 || len(m.lanes[0].fetchers.all) != 3 {
-		t.Errorf("%d partitions are followed by %d fetchers", n, len(m.lanes[0].fetchers.all))
+	if n := followed(); n != 12 || len(m.workers[0].fetchers.all) != 3 {
+		t.Errorf("%d partitions are followed by %d fetchers", n, len(m.workers[0].fetchers.all))
 	}
 }
 

@@ -49,7 +49,7 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 	if s := log.Compaction(); s != nil && !p.isLeader() {
 		at.Compaction = s.Report()
 	}
-	if p.refusesCopies(log, nil) != nil {
+	if p.checkSpaceForCopy(log, nil) != nil {
 		at.MaxBytes = 1 // records would be dropped, but a marker may be copied
 	}
 	if log.AwaitsSync(at.Offset) {
@@ -91,7 +91,7 @@ func (p *Partition) take(epoch int32, asked int64, f *Fetched) error {
 	if err != nil || log.LogEndOffset() != asked {
 		return err
 	}
-	if full := p.refusesCopies(log, f.Records); full != nil && len(f.Records) > 0 && !p.compactedBacklogFits(log, f) {
+	if full := p.checkSpaceForCopy(log, f.Records); full != nil && len(f.Records) > 0 && !p.compactedBacklogFits(log, f) {
 		return p.takeStartOnly(log, f, asked, full)
 	}
 	if err := p.admit(log, f); err != nil {
@@ -166,13 +166,13 @@ func (p *Partition) realign(epoch int32, asked, leadersStart int64, first protoc
 	if l := p.leadership.Load(); l != nil && log.LatestEpoch() == NoEpoch && !l.followersAreEmpty() {
 		return errAwaitsFollowers // before the cut, because the source serves no fetch from the batch's first offset
 	}
-	return p.cut(log, func() error { return beginAgain(log, first.BaseOffset()) })
+	return p.shortenLog(log, func() error { return beginAgain(log, first.BaseOffset()) })
 }
 
 // truncate cuts the log after the leader answered that it diverges: leader is
 // the leader's largest epoch not above that of our last record, and its end. If
 // our log knows another epoch there, the next fetch asks again (KIP-279).
-func (p *Partition) truncate(epoch int32, leader EpochEnd) (cut int64, err error) {
+func (p *Partition) truncate(epoch int32, leader EpochEnd) (truncatedTo int64, err error) {
 	defer p.beginLongCall().End()
 	p.role.Lock()
 	defer p.role.Unlock()
@@ -187,7 +187,7 @@ func (p *Partition) truncate(epoch int32, leader EpochEnd) (cut int64, err error
 		own = EpochEnd{Epoch: leader.Epoch, EndOffset: leader.EndOffset}
 	}
 	to, _ := TruncationPoint(own, leader)
-	return to, p.cutTail(log, to)
+	return to, p.truncateTail(log, to)
 }
 
 // rebase makes the log continue where the leader's can: after an answer that
@@ -209,9 +209,9 @@ func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (chang
 	}
 	switch own := log.LogEndOffset(); {
 	case end < own:
-		return true, p.cutTail(log, end)
+		return true, p.truncateTail(log, end)
 	case start > own:
-		return true, p.cut(log, func() error {
+		return true, p.shortenLog(log, func() error {
 			if err := beginAgain(log, start); err != nil {
 				return err
 			}
@@ -221,10 +221,10 @@ func (p *Partition) rebase(epoch int32, start, end int64, previous int32) (chang
 	return false, nil
 }
 
-// cutTail removes the records from an offset on. The caller holds role exclusively.
-func (p *Partition) cutTail(log *storage.Log, to int64) error {
+// truncateTail removes the records from an offset on. The caller holds role exclusively.
+func (p *Partition) truncateTail(log *storage.Log, to int64) error {
 	end := log.LogEndOffset()
-	if err := p.cut(log, func() error { return log.TruncateTo(to) }); err != nil {
+	if err := p.shortenLog(log, func() error { return log.TruncateTo(to) }); err != nil {
 		return err
 	}
 	if l := p.leadership.Load(); l != nil && log.LogEndOffset() < end {
@@ -233,15 +233,14 @@ func (p *Partition) cutTail(log *storage.Log, to int64) error {
 	return nil
 }
 
-// cut shortens the log by cutting and brings the partition in line. The caller
-// holds role exclusively.
-func (p *Partition) cut(log *storage.Log, cutting func() error) error {
+// shortenLog shortens the log by calling shorten, and updates the partition's state. The caller holds role exclusively.
+func (p *Partition) shortenLog(log *storage.Log, shorten func() error) error {
 	start, end := log.LogStartOffset(), log.LogEndOffset()
 	if f := p.following.Load(); f != nil {
 		f.knowsLeadersStart.Store(false)
 		f.leadersStart.Store(0)
 	}
-	if err := cutting(); err != nil {
+	if err := shorten(); err != nil {
 		return fmt.Errorf("truncating %s: %w", p.TopicPartition(), err)
 	}
 	p.mu.Lock()
@@ -249,7 +248,7 @@ func (p *Partition) cut(log *storage.Log, cutting func() error) error {
 	p.adoptLogEnd()
 	p.watermark.Store(log.HighWatermark())
 	if l := p.leadership.Load(); l != nil {
-		l.cutAsLeader(start, end)
+		l.noteMirrorTruncation(start, end)
 	}
 	p.wakeAll()
 	return nil

@@ -9,14 +9,14 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// refusesCopies is a *storage.FullError if this replica does not copy these batches because its log directory is full. Every follower
-// may use all that storage allows for markers. A follower that is in the ISR, or that the ISR lacks to reach its minimum, may use a part of
-// the reserve for records. Offsets and transactions must keep working, so internal topics may always use that part, and all that
-// storage allows if the ISR needs the replica. The caller holds role.
-func (p *Partition) refusesCopies(log *storage.Log, batches []byte) error {
+// checkSpaceForCopy returns a *storage.FullError if this replica does not copy these batches because its log directory is
+// full. Every follower may use all that storage allows for markers. A follower that is in the ISR, or that the ISR lacks to
+// reach its minimum, may use a part of the reserve for records. Offsets and transactions must keep working, so internal
+// topics may always use that part, and all that storage allows if the ISR needs the replica. The caller holds role.
+func (p *Partition) checkSpaceForCopy(log *storage.Log, batches []byte) error {
 	full, s := log.Full(), &p.state
 	if full == nil && p.isLeader() && !p.internal {
-		return p.refusesUncommitted(log)
+		return p.checkSpaceForUncommitted(log)
 	} else if full == nil {
 		return nil
 	}
@@ -46,9 +46,10 @@ func (p *Partition) compactedBacklogFits(log *storage.Log, f *Fetched) bool {
 	return backlog <= float64(log.RoomBeforeCleaning())
 }
 
-// refusesUncommitted stops acks=0, acks=1 and the copy of a mirror topic if the records could not be committed and the disk is nearly full.
-// Retention deletes nothing above the high watermark, so no setting could free a disk that such records have filled. The caller holds role.
-func (p *Partition) refusesUncommitted(log *storage.Log) error {
+// checkSpaceForUncommitted stops acks=0, acks=1 and the copy of a mirror topic if the records could not be committed and the
+// disk is nearly full. Retention deletes nothing above the high watermark, so no setting could free a disk that such records
+// have filled. The caller holds role.
+func (p *Partition) checkSpaceForUncommitted(log *storage.Log) error {
 	if !p.state.underMinISR() || !log.NearlyFull() {
 		return nil
 	}

@@ -101,7 +101,7 @@ func TestRecordsThatCannotBeCommittedFillNoDisk(t *testing.T) {
 	if space := logs.Space("/d"); !errors.Is(err, kerr.NotEnoughReplicas) || log.Size() < reserve || space.FreeBytes < 2*reserve {
 		t.Errorf("after %d bytes: %v, with %+v", log.Size(), err, space)
 	}
-	if err := p.refusesCopies(log, batchOf(1, "v")); !errors.Is(err, kerr.NotEnoughReplicas) {
+	if err := p.checkSpaceForCopy(log, batchOf(1, "v")); !errors.Is(err, kerr.NotEnoughReplicas) {
 		t.Errorf("the copy from the source of a mirror topic: %v", err)
 	}
 	p.setMinISR(1)

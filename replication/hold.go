@@ -168,24 +168,24 @@ type Cut struct {
 	Start int64
 }
 
-// Cuts ends the hold, and returns the cuts of the partitions that this broker has led since before the hold. It leaves out
-// partitions in stalled log directories. ok is false if another hold has begun.
-func (h *Hold) Cuts() (cuts []Cut, ok bool) {
+// Cuts ends the hold, and returns the held offsets of the partitions that this broker has led since before the hold. It
+// leaves out partitions in stalled log directories. ok is false if another hold has begun.
+func (h *Hold) Cuts() (offsets []Cut, ok bool) {
 	h.Release()
 	for _, c := range Inspect(h.m.all(), func(p *Partition) (Cut, error) {
-		if c, led := p.cutAt(h); led {
+		if c, led := p.heldOffset(h); led {
 			return c, nil
 		}
 		return Cut{}, kerr.NotLeaderForPartition
 	}) {
 		if c.Err == nil {
-			cuts = append(cuts, c.Value)
+			offsets = append(offsets, c.Value)
 		}
 	}
-	return cuts, h.m.env.holds.current.CompareAndSwap(h, nil)
+	return offsets, h.m.env.holds.current.CompareAndSwap(h, nil)
 }
 
-func (p *Partition) cutAt(h *Hold) (c Cut, led bool) {
+func (p *Partition) heldOffset(h *Hold) (c Cut, led bool) {
 	if p.Stalled() || !p.lockRoleUnlessStalled() {
 		return c, false
 	}

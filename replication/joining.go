@@ -45,8 +45,8 @@ func (j *joining) close() {
 	}
 }
 
-// join begins an exchange that tells the news. It reports false if that cannot be done
-// beside the one under way. The caller holds fetcher.mu.
+// join begins an exchange that sends the changed partitions. It reports false if that is impossible beside the current
+// exchange. The caller holds fetcher.mu.
 func (f *fetcher) join() bool {
 	j := &f.joining
 	if j.connect == nil {
@@ -88,7 +88,7 @@ func (f *fetcher) runJoining(ctx context.Context, done chan struct{}) {
 	if j.err != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.cutShort()
+		f.interruptExchange()
 	}
 }
 
@@ -118,6 +118,6 @@ func (f *fetcher) joined(ctx context.Context, polled error) error {
 	case j.err != nil:
 		return j.err
 	}
-	f.answered(ctx, &j.resp, j.request)
+	f.processResponse(ctx, &j.resp, j.request)
 	return nil
 }

@@ -41,8 +41,9 @@ type tenure struct {
 	copying *copying
 	// wantedStart is the log start that DeleteRecords or the source of a mirror topic asks the tier key to have.
 	wantedStart int64
-	// cutTo points to the lowest offset to which the leader of a mirror topic has cut its log since the copier last looked.
-	cutTo atomic.Pointer[int64]
+	// truncatedTo points to the lowest offset to which the leader of a mirror topic has truncated its log since the copier
+	// last checked.
+	truncatedTo atomic.Pointer[int64]
 	// recoveredEnd is Term.RecoveredEnd. It is under role.
 	recoveredEnd int64
 	// directTo is the log end at the last CommitDirectly.

@@ -90,13 +90,13 @@ type Manager struct {
 
 	onLeadership []func(LeadershipChange)
 
-	// lanes are the log directories, in their order; turns is the last that they were
-	// given.
-	lanes     []*lane
+	// workers has a worker for each log directory, in the order of the directories. turns is the last turn that the workers
+	// were given.
+	workers   []*logDirWorker
 	placement placement
 	turns     atomic.Int64
 	listings  int64 // see turn; only for Apply
-	// changes is not kept by lane, because a replica that has moved stays in the lane of its old directory.
+	// changes is not kept by worker, because a replica that has moved stays in the worker of its old directory.
 	changes atomic.Int64
 	// epoch is the broker epoch that this process was granted last, Unknown before.
 	// It is not that of its id: with the epoch of a process that replaced it, its
@@ -114,7 +114,7 @@ type Manager struct {
 	unopened atomic.Bool
 
 	moves *moves
-	// stop ends the goroutines of the lanes' inSync.
+	// stop ends the goroutines of the workers' inSync.
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -207,7 +207,7 @@ func New(o Options) *Manager {
 		m.env.movesOut.healing = newHealingRate(m.env.elapsed, o.ProduceTimes)
 		m.env.movesIn.healing = newHealingRate(m.env.elapsed, o.ProduceTimes)
 	}
-	m.env.source = &fromSource{throttle: newThrottle(windows, size, o.Now), news: make(chan struct{}, 1)}
+	m.env.source = &fromSource{throttle: newThrottle(windows, size, o.Now), epochWanted: make(chan struct{}, 1)}
 	if o.Config.String("replica.selector.class") == rackAwareSelector {
 		m.env.rackOf = m.rackOf
 	}
@@ -217,8 +217,8 @@ func New(o Options) *Manager {
 	var ctx context.Context
 	ctx, m.stop = context.WithCancel(context.Background())
 	for n, dir := range o.Logs.DirPaths() {
-		l := newLane(m, dir, n)
-		m.lanes = append(m.lanes, l)
+		l := newLogDirWorker(m, dir, n)
+		m.workers = append(m.workers, l)
 		if l.inSync != nil {
 			m.running.Go(func() { l.inSync.run(ctx) })
 		}
@@ -233,7 +233,7 @@ func New(o Options) *Manager {
 func (m *Manager) Close() {
 	m.stop()
 	m.moves.close()
-	for _, l := range m.lanes {
+	for _, l := range m.workers {
 		l.health.close()
 		l.close()
 		l.fetchers.close()
@@ -382,12 +382,11 @@ func (m *Manager) all() []*Partition {
 	return all
 }
 
-// Apply makes the partitions of this broker match the image. Apply is called
-// by one goroutine, in revision order, with the delta from the previous image;
-// the first delta is from the empty image. When Apply returns, every partition in
-// the image that is on this broker can be used, or returns the error of its failure. The
-// exception is partitions in a stalled log directory (lane): they are updated to the newest
-// image when the directory responds again, and AwaitTopic waits for that.
+// Apply makes the partitions of this broker match the image. Apply is called by one goroutine, in revision order, with the
+// delta from the previous image; the first delta is from the empty image. When Apply returns, every partition in the image
+// that is on this broker can be used, or returns the error of its failure. The exception is partitions in a stalled log
+// directory (logDirWorker): they are updated to the newest image when the directory responds again, and AwaitTopic waits for
+// that.
 //
 // Broker configs in the delta must have been given to Options.Config before.
 func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
@@ -425,15 +424,15 @@ func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 	t := &turn{number: m.turns.Load() + 1, delta: delta, img: img, granted: granted, listings: m.listings}
 	m.place(t, first)
 	m.reportDegraded()
-	for _, l := range m.lanes {
+	for _, l := range m.workers {
 		l.give(t)
 	}
 	m.turns.Store(t.number)
-	var lanes sync.WaitGroup
-	for _, l := range m.lanes {
-		lanes.Go(func() { l.await(t.number) })
+	var workers sync.WaitGroup
+	for _, l := range m.workers {
+		workers.Go(func() { l.await(t.number) })
 	}
-	lanes.Wait()
+	workers.Wait()
 	if first {
 		m.moves.resume()
 	}
@@ -444,7 +443,7 @@ func (m *Manager) Apply(delta *metadata.Delta, img *metadata.Image) {
 // other topics are not waited for. It fails when ctx ends.
 func (m *Manager) AwaitTopic(ctx context.Context, name string) error {
 	turn := m.turns.Load()
-	for _, l := range m.placement.lanesOf(name) {
+	for _, l := range m.placement.workersOf(name) {
 		if err := l.awaitDone(ctx, turn); err != nil {
 			return err
 		}
@@ -471,7 +470,7 @@ func (m *Manager) makeHost(t *metadata.Topic) {
 	m.index.Store(host.name, host)
 }
 
-// dropHost makes a deleted topic's replicas ones that cannot be found. The lanes end
+// dropHost makes a deleted topic's replicas ones that cannot be found. The workers end
 // them.
 func (m *Manager) dropHost(t *metadata.Topic) {
 	m.mu.Lock()
@@ -505,7 +504,7 @@ func (m *Manager) hide(p *Partition) {
 }
 
 func (m *Manager) anyDirOffline() bool {
-	return slices.ContainsFunc(m.lanes, func(l *lane) bool { return m.opts.Logs.DirErr(l.dir) != nil })
+	return slices.ContainsFunc(m.workers, func(l *logDirWorker) bool { return m.opts.Logs.DirErr(l.dir) != nil })
 }
 
 func (m *Manager) tell(c LeadershipChange) {
@@ -529,7 +528,7 @@ func (m *Manager) DirFailed(dir string) {
 	go func() {
 		m.reportOffline()
 		m.moves.dirFailed(dir)
-		for _, l := range m.lanes {
+		for _, l := range m.workers {
 			for _, p := range l.all() {
 				if p.dir() == dir {
 					l.fetchers.unfollow(p)
@@ -546,7 +545,7 @@ func (m *Manager) forgetMissing() {
 	if !m.opts.Logs.DirsMissing() {
 		return
 	}
-	for _, l := range m.lanes {
+	for _, l := range m.workers {
 		if begun, _ := l.reached(1); !begun {
 			return
 		}

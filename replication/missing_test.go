@@ -91,7 +91,7 @@ func TestMissingDirectory(t *testing.T) {
 						t.Errorf("partition %d has %d records", n, len(got))
 					}
 				}
-				synctest.Wait() // a lane forgets the directory after it has applied the metadata
+				synctest.Wait() // a worker forgets the directory after it has applied the metadata
 				if logs.DirsMissing() {
 					t.Error("a directory is missed")
 				}
@@ -138,7 +138,7 @@ func TestMissingReplicaIsMadeAnew(t *testing.T) {
 		if log() == nil || w.find("t", 0) == before || before.Gone() == nil {
 			t.Fatal("it is not made anew")
 		}
-		synctest.Wait() // the lane forgets the directory after it has reported the turn as finished
+		synctest.Wait() // the worker forgets the directory after it has reported the turn as finished
 		if logs.DirsMissing() {
 			t.Error("a directory is missed though no replica is")
 		}

@@ -499,7 +499,7 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 		return res, fmt.Errorf("%w: a sequence is missing, and this broker cannot confirm that it still leads", kerr.NotLeaderForPartition)
 	}
 	if err != nil {
-		return res, p.withBucketTrouble(err)
+		return res, p.withBucketProblem(err)
 	}
 	return res, nil
 }
@@ -527,12 +527,12 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 	}
 	s, log := &p.state, p.log.Load()
 	if s.link != nil {
-		if err := l.refusedByShadow(o.Origin); err != nil {
+		if err := l.checkMirrorAppend(o.Origin); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := l.refusedForFullFollower(o.Origin); err != nil {
-		return nil, nil, p.withBucketTrouble(err)
+	if err := l.checkFullFollowers(o.Origin); err != nil {
+		return nil, nil, p.withBucketProblem(err)
 	}
 	switch {
 	case p.internal && o.Origin == storage.Client && !o.AllowInternal:
@@ -550,7 +550,7 @@ func (p *Partition) takes(o *AppendOptions) (*leadership, *storage.Log, error) {
 	case o.Acks == -1:
 		return l, log, s.enoughInSync()
 	case o.Origin == storage.Client:
-		return l, log, p.refusesUncommitted(log)
+		return l, log, p.checkSpaceForUncommitted(log)
 	}
 	return l, log, nil
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// placement knows in which lane each replica of this broker is. Apply's goroutine
-// decides that, lanes look it up.
+// placement knows which worker has each replica of this broker. Apply's goroutine decides that, and the workers look it up.
 //
-// A place is kept by a partition's name until the lane has finished the turn in which
-// metadata took the replica away. Who comes back before, whatever its topic id, gets
-// the same one. The logs that are set aside as strays have places until that is done.
+// A place is kept under the partition's name until the worker has finished the turn in which the metadata removed the
+// replica. A replica that returns earlier gets the same place, whatever its topic id. Logs that are being set aside as stray
+// logs keep their places until that is done.
 type placement struct {
 	mu     sync.Mutex
 	places map[string]map[int32]*place
@@ -23,53 +22,52 @@ type placement struct {
 }
 
 type place struct {
-	lane *lane
+	worker *logDirWorker
 	// since is the turn in which the place was given. In those before it the replica was
-	// nowhere, or in another lane, which did what they say of it.
+	// nowhere, or in another worker, which did what they say of it.
 	since int64
 	// left is the turn in which metadata took the replica away, 0 if it is there.
 	left int64
 }
 
-// laneOf is the lane of a partition, nil if it has no place here that it was given by a
-// turn.
-func (pl *placement) laneOf(tp storage.TopicPartition, turn int64) *lane {
+// workerOf returns the worker of a partition, or nil if no turn up to this one has placed the partition on this broker.
+func (pl *placement) workerOf(tp storage.TopicPartition, turn int64) *logDirWorker {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	if p := pl.places[tp.Topic][tp.Partition]; p != nil && p.since <= turn {
-		return p.lane
+		return p.worker
 	}
 	return nil
 }
 
-// lanesOf are the lanes in which a topic has places.
-func (pl *placement) lanesOf(topic string) []*lane {
+// workersOf returns the workers in which a topic has places.
+func (pl *placement) workersOf(topic string) []*logDirWorker {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
-	var lanes []*lane
+	var workers []*logDirWorker
 	for _, p := range pl.places[topic] {
-		if !slices.Contains(lanes, p.lane) {
-			lanes = append(lanes, p.lane)
+		if !slices.Contains(workers, p.worker) {
+			workers = append(workers, p.worker)
 		}
 	}
-	return lanes
+	return workers
 }
 
 // each calls visit with every replica that the metadata has.
-func (pl *placement) each(visit func(topic string, partition int32, l *lane)) {
+func (pl *placement) each(visit func(topic string, partition int32, l *logDirWorker)) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	for topic, places := range pl.places {
 		for n, p := range places {
 			if p.left == 0 {
-				visit(topic, n, p.lane)
+				visit(topic, n, p.worker)
 			}
 		}
 	}
 }
 
 // place follows a turn: replicas that come get a place, and those that go lose it
-// when their lane has done with them.
+// when their worker has done with them.
 func (m *Manager) place(t *turn, first bool) {
 	pl := &m.placement
 	pl.mu.Lock()
@@ -99,12 +97,12 @@ func (m *Manager) place(t *turn, first bool) {
 }
 
 // placeStrays places the logs found at start that metadata has no replica for: their
-// names are taken until the lanes have set them aside. The caller holds placement.mu.
+// names are taken until the workers have set them aside. The caller holds placement.mu.
 func (m *Manager) placeStrays(t *turn) {
 	pl := &m.placement
 	for _, log := range m.opts.Logs.Logs() {
 		if tp := log.TopicPartition(); pl.places[tp.Topic][tp.Partition] == nil {
-			pl.give(tp, m.laneAt(log.Dir()), t.number)
+			pl.give(tp, m.workerAt(log.Dir()), t.number)
 			pl.leave(tp, t.number)
 		}
 	}
@@ -128,9 +126,9 @@ func (m *Manager) placeTopic(d metadata.TopicDelta, t *turn, first, known bool) 
 		if known && log == nil {
 			continue
 		}
-		var l *lane
+		var l *logDirWorker
 		if log != nil {
-			l = m.laneAt(log.Dir())
+			l = m.workerAt(log.Dir())
 		} else {
 			l = m.choose(tp, !first && !hadReplica(d.Old, n, m.opts.NodeID), slices.Contains(d.New.Partitions[n].Adding, m.opts.NodeID))
 		}
@@ -139,38 +137,38 @@ func (m *Manager) placeTopic(d metadata.TopicDelta, t *turn, first, known bool) 
 }
 
 // give places a replica. The caller holds mu.
-func (pl *placement) give(tp storage.TopicPartition, l *lane, turn int64) {
+func (pl *placement) give(tp storage.TopicPartition, l *logDirWorker, turn int64) {
 	if pl.places[tp.Topic] == nil {
 		pl.places[tp.Topic] = map[int32]*place{}
 	}
-	pl.places[tp.Topic][tp.Partition] = &place{lane: l, since: turn}
+	pl.places[tp.Topic][tp.Partition] = &place{worker: l, since: turn}
 	l.placed++
 }
 
-// laneAt is the lane of a log directory.
-func (m *Manager) laneAt(dir string) *lane {
-	i := slices.IndexFunc(m.lanes, func(l *lane) bool { return l.dir == dir })
-	return m.lanes[i] // a log is in one of the directories
+// workerAt returns the worker of a log directory.
+func (m *Manager) workerAt(dir string) *logDirWorker {
+	i := slices.IndexFunc(m.workers, func(l *logDirWorker) bool { return l.dir == dir })
+	return m.workers[i] // a log is in one of the directories
 }
 
-// choose is the lane of a replica without a log: the one that was asked for (MoveReplica), else the one with the fewest, of
+// choose is the worker of a replica without a log: the one that was asked for (MoveReplica), else the one with the fewest, of
 // those whose directory can be used. A directory that is cordoned, short of space or known to hang is left out where another can be
 // had. A replica that is not new may be on a directory that is offline, and gets its place there. A replica that a reassignment
 // is adding brings its records, so only the directories with the most room count: the balancer has checked that room. The caller holds
 // placement.mu.
-func (m *Manager) choose(tp storage.TopicPartition, isNew, isAdded bool) *lane {
-	offline := func(l *lane) bool { return m.opts.Logs.DirErr(l.dir) != nil }
+func (m *Manager) choose(tp storage.TopicPartition, isNew, isAdded bool) *logDirWorker {
+	offline := func(l *logDirWorker) bool { return m.opts.Logs.DirErr(l.dir) != nil }
 	if !isNew {
-		if i := slices.IndexFunc(m.lanes, offline); i >= 0 {
-			return m.lanes[i]
+		if i := slices.IndexFunc(m.workers, offline); i >= 0 {
+			return m.workers[i]
 		}
 	}
 	if dir := m.opts.Logs.Preferred(tp); dir != "" && m.opts.Logs.DirErr(dir) == nil {
-		return m.laneAt(dir)
+		return m.workerAt(dir)
 	}
-	cordoned := func(l *lane) bool { return m.opts.Config.Cordoned(l.dir) }
-	least := func(bad func(*lane) bool) (best *lane) {
-		usable := slices.DeleteFunc(slices.Clone(m.lanes), bad)
+	cordoned := func(l *logDirWorker) bool { return m.opts.Config.Cordoned(l.dir) }
+	least := func(bad func(*logDirWorker) bool) (best *logDirWorker) {
+		usable := slices.DeleteFunc(slices.Clone(m.workers), bad)
 		if isAdded {
 			usable = m.roomiest(usable)
 		}
@@ -181,36 +179,38 @@ func (m *Manager) choose(tp storage.TopicPartition, isNew, isAdded bool) *lane {
 		}
 		return best
 	}
-	space := func(l *lane) storage.DirSpace { return m.opts.Logs.Space(l.dir) }
-	for _, bad := range []func(*lane) bool{
-		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() || space(l).Full || space(l).High },
-		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() || space(l).Full },
-		func(l *lane) bool { return offline(l) || cordoned(l) || l.hangs() },
-		func(l *lane) bool { return offline(l) || cordoned(l) },
-		func(l *lane) bool { return offline(l) || l.hangs() },
+	space := func(l *logDirWorker) storage.DirSpace { return m.opts.Logs.Space(l.dir) }
+	for _, bad := range []func(*logDirWorker) bool{
+		func(l *logDirWorker) bool {
+			return offline(l) || cordoned(l) || l.hangs() || space(l).Full || space(l).High
+		},
+		func(l *logDirWorker) bool { return offline(l) || cordoned(l) || l.hangs() || space(l).Full },
+		func(l *logDirWorker) bool { return offline(l) || cordoned(l) || l.hangs() },
+		func(l *logDirWorker) bool { return offline(l) || cordoned(l) },
+		func(l *logDirWorker) bool { return offline(l) || l.hangs() },
 		offline,
 	} {
 		if l := least(bad); l != nil {
 			return l
 		}
 	}
-	return m.lanes[0]
+	return m.workers[0]
 }
 
-// roomiest returns the lanes whose directories have the most room below the high mark, give or take a hundredth of their volumes. So
+// roomiest returns the workers whose directories have the most room below the high mark, give or take a hundredth of their volumes. So
 // small replicas still spread over equal disks. A volume of unknown size is always among them.
-func (m *Manager) roomiest(lanes []*lane) []*lane {
+func (m *Manager) roomiest(workers []*logDirWorker) []*logDirWorker {
 	high := float64(m.opts.Config.Int("log.dir.high.percent")) / 100
-	atMost, most := map[*lane]float64{}, math.Inf(-1)
-	for _, l := range lanes {
+	atMost, most := map[*logDirWorker]float64{}, math.Inf(-1)
+	for _, l := range workers {
 		atMost[l] = math.Inf(1)
 		if s := m.opts.Logs.Space(l.dir); s.TotalBytes > 0 {
 			total := float64(s.TotalBytes)
-			room := float64(s.FreeBytes) - max(total*(1-high), 2*float64(s.ReserveBytes))
-			atMost[l], most = room+total/100, max(most, room)
+			freeBytes := float64(s.FreeBytes) - max(total*(1-high), 2*float64(s.ReserveBytes))
+			atMost[l], most = freeBytes+total/100, max(most, freeBytes)
 		}
 	}
-	return slices.DeleteFunc(lanes, func(l *lane) bool { return atMost[l] < most })
+	return slices.DeleteFunc(workers, func(l *logDirWorker) bool { return atMost[l] < most })
 }
 
 // leave notes that metadata took a replica away in a turn. The caller holds mu.
@@ -223,7 +223,7 @@ func (pl *placement) leave(tp storage.TopicPartition, turn int64) {
 	pl.leaving = append(pl.leaving, tp)
 }
 
-// free gives up the places of replicas that their lanes have taken away. The caller
+// free gives up the places of replicas that their workers have taken away. The caller
 // holds mu.
 func (pl *placement) free() {
 	pl.leaving = slices.DeleteFunc(pl.leaving, func(tp storage.TopicPartition) bool {
@@ -231,14 +231,14 @@ func (pl *placement) free() {
 		if p.left == 0 {
 			return true // it came back
 		}
-		if done, _ := p.lane.reached(p.left); !done {
+		if done, _ := p.worker.reached(p.left); !done {
 			return false
 		}
 		delete(pl.places[tp.Topic], tp.Partition)
 		if len(pl.places[tp.Topic]) == 0 {
 			delete(pl.places, tp.Topic)
 		}
-		p.lane.placed--
+		p.worker.placed--
 		return true
 	})
 }

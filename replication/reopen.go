@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// unopened are a lane's replicas whose log could not be opened though the directory is
+// unopened are a worker's replicas whose log could not be opened though the directory is
 // in order, as in a moment without file descriptors. That is tried again, each time
 // after a longer pause. A directory that failed, or that is not there, stays so until
 // the process ends.
@@ -28,7 +28,7 @@ const (
 )
 
 // reopenLater has reopen called after a pause if there is something for it.
-func (l *lane) reopenLater() {
+func (l *logDirWorker) reopenLater() {
 	u := &l.unopened
 	switch {
 	case len(u.isNew) == 0:
@@ -39,8 +39,8 @@ func (l *lane) reopenLater() {
 	}
 }
 
-// tryAgain has the lane's goroutine call reopen.
-func (l *lane) tryAgain() {
+// tryAgain has the worker's goroutine call reopen.
+func (l *logDirWorker) tryAgain() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -54,13 +54,13 @@ func (l *lane) tryAgain() {
 }
 
 // close ends the attempts to open logs.
-func (l *lane) close() {
+func (l *logDirWorker) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
 }
 
-func (l *lane) isClosed() bool {
+func (l *logDirWorker) isClosed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.closed
@@ -68,7 +68,7 @@ func (l *lane) isClosed() bool {
 
 // reopen tries once more to open the logs that could not be opened. A replica whose log
 // opens is made anew, as the metadata applied last has it.
-func (l *lane) reopen() {
+func (l *logDirWorker) reopen() {
 	l.unopened.waits = false
 	opened := false
 	for p, isNew := range l.unopened.isNew {

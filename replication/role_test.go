@@ -44,7 +44,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 
 	l := b.leadership.Load()
 	l.wantedStart, l.syncs.failedEnd = 1, 1
-	l.cutTo.Store(new(int64(1)))
+	l.truncatedTo.Store(new(int64(1)))
 	l.directTo.Store(1)
 	for field, value := range reflect.ValueOf(l).Elem().Fields() {
 		if value.IsZero() {

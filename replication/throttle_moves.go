@@ -132,7 +132,7 @@ func (c *movingCopy) copied(units, bytes int64) {
 }
 
 // followMove notes which copies of the partition this broker throttles: as leader those to all new replicas that are not
-// in sync yet, and otherwise its own. Only the replica's lane calls it.
+// in sync yet, and otherwise its own. Only the replica's worker calls it.
 func (p *Partition) followMove(part *metadata.Partition) {
 	var copies []*movingCopy
 	for _, id := range part.Adding {

@@ -46,9 +46,9 @@ type tierState struct {
 	removalsFrom atomic.Pointer[int64]
 	// recovery is nil unless the replica has begun again at the end of the bucket; see tiered_producers.go.
 	recovery atomic.Pointer[producerRecovery]
-	// telling orders the calls of Log.SetCopied, and guards doubted; see Partition.DoubtTier.
-	telling sync.Mutex
-	doubted bool
+	// telling orders the calls of Log.SetCopied, and guards unverified; see Partition.DoubtTier.
+	telling    sync.Mutex
+	unverified bool
 }
 
 // Tier returns the tier key as this replica has applied it, or nil if the partition has none.
@@ -109,16 +109,16 @@ func (p *Partition) tellCopied(log *storage.Log) {
 	var c storage.Copied
 	if key := p.Tier(); key != nil {
 		c = storage.Copied{End: key.End, Epoch: key.Epoch, Tiered: key.Tiered}
-		c.LostStart, c.LostEnd = lostOffsets(key, p.tier.doubted)
+		c.LostStart, c.LostEnd = lostOffsets(key, p.tier.unverified)
 	}
 	log.SetCopied(c)
 }
 
 // DoubtTier stops the local retention of this replica as a Damaged key does, or lets it continue. The controller may be slow to mark
 // the key, and a controller of version 0.4 never does. DoubtTier does not block. COMPAT(0.4)
-func (p *Partition) DoubtTier(doubted bool) {
+func (p *Partition) DoubtTier(unverified bool) {
 	p.tier.telling.Lock()
-	p.tier.doubted = doubted
+	p.tier.unverified = unverified
 	p.tier.telling.Unlock()
 	if log := p.log.Load(); log != nil {
 		p.tellCopied(log)
@@ -157,9 +157,9 @@ func (p *Partition) leaderHasAllOf(log *storage.Log, broker int32) bool {
 }
 
 // lostOffsets returns the offsets that the bucket may have lost. The end is exclusive.
-func lostOffsets(key *metadata.Tier, doubted bool) (from, to int64) {
+func lostOffsets(key *metadata.Tier, unverified bool) (from, to int64) {
 	switch {
-	case key.Damaged || doubted:
+	case key.Damaged || unverified:
 		return key.Start, key.End
 	case key.HasLoss():
 		return max(key.LostStart, key.Start), key.LostEnd
@@ -175,8 +175,8 @@ func beginAgain(log *storage.Log, start int64) error {
 	return log.TruncateFullyAndStartAt(start)
 }
 
-// applyTiers gives the lane's replicas the tier keys that have changed.
-func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
+// applyTiers gives the worker's replicas the tier keys that have changed.
+func (l *logDirWorker) applyTiers(delta *metadata.Delta, img *metadata.Image) {
 	for _, id := range delta.Tiers {
 		if p := l.parts[id]; p != nil {
 			l.applyTier(p, img)
@@ -185,7 +185,7 @@ func (l *lane) applyTiers(delta *metadata.Delta, img *metadata.Image) {
 	}
 }
 
-func (l *lane) applyTier(p *Partition, img *metadata.Image) {
+func (l *logDirWorker) applyTier(p *Partition, img *metadata.Image) {
 	p.noteGivenUp(img)
 	key := img.Tier(metadata.ID(p.id), p.index)
 	if key.IsTiered() && !p.Tier().IsTiered() && l.env.tiering == nil {
@@ -325,13 +325,13 @@ func (p *Partition) setProducers(epoch int32, snapshot []byte) error {
 	return log.SetProducers(snapshot)
 }
 
-// withBucketTrouble adds to the error of a full disk that the bucket is the cause, if local retention waits for it.
-func (p *Partition) withBucketTrouble(err error) error {
+// withBucketProblem adds the bucket as the cause to the error of a full disk, if local retention waits for the bucket.
+func (p *Partition) withBucketProblem(err error) error {
 	if p.env.tiering == nil || !errors.As(err, new(*storage.FullError)) {
 		return err
 	}
-	if trouble := p.env.tiering.Trouble(); trouble != nil {
-		return fmt.Errorf("%w; tiered topics keep their records on disk, because %s", err, trouble.Error())
+	if problem := p.env.tiering.Trouble(); problem != nil {
+		return fmt.Errorf("%w; tiered topics keep their records on disk, because %s", err, problem.Error())
 	}
 	return err
 }

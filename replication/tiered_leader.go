@@ -34,7 +34,7 @@ func (p *Partition) Led() (Led, bool) {
 	log := p.log.Load()
 	led := Led{
 		Log: log, Epoch: p.state.leaderEpoch, Key: p.Tier(), Start: log.LogStartOffset(), Stable: log.LastStableOffset(),
-		Mirror: p.state.ofSource(), CutTo: offsetAt(&l.cutTo),
+		Mirror: p.state.ofSource(), CutTo: offsetAt(&l.truncatedTo),
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,21 +65,22 @@ func (p *Partition) ContinuesTier() bool {
 }
 
 // ForgetCut says that the tier key accounts for a cut to Led.CutTo. A lower cut that has happened since is kept.
-func (p *Partition) ForgetCut(cutTo int64) {
+func (p *Partition) ForgetCut(truncatedTo int64) {
 	l := p.leadership.Load()
 	if l == nil {
 		return
 	}
-	if noted := l.cutTo.Load(); noted != nil && *noted == cutTo {
-		l.cutTo.CompareAndSwap(noted, nil)
+	if noted := l.truncatedTo.Load(); noted != nil && *noted == truncatedTo {
+		l.truncatedTo.CompareAndSwap(noted, nil)
 	}
 }
 
-// noteCut is called when the leader of a mirror topic has cut its log. The caller holds role exclusively, and mu.
-func (l *leadership) noteCut(to int64) {
+// noteTruncation is called when the leader of a mirror topic has truncated its log. The caller holds role exclusively, and
+// mu.
+func (l *leadership) noteTruncation(to int64) {
 	if l.env.tiering != nil {
 		l.wantedStart = 0
-		l.cutTo.Store(new(min(to, offsetAt(&l.cutTo))))
+		l.truncatedTo.Store(new(min(to, offsetAt(&l.truncatedTo))))
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 // A leader that begins again at the end of the bucket (rule T3) knows no producer, and would append a retried batch that the bucket
 // already has. So it takes no records until the copier has read the last batches from the bucket.
 
-// recoveryPatience is how long a slow or failing bucket keeps such a leader from taking records.
-const recoveryPatience = 15 * time.Second
+// recoveryTimeout is how long a slow or failing bucket keeps such a leader from accepting records.
+const recoveryTimeout = 15 * time.Second
 
 var errLacksProducers = fmt.Errorf("%w: the new leader is reading the state of the producers from the bucket", kerr.NotLeaderForPartition)
 
@@ -24,7 +24,7 @@ type producerRecovery struct{ deadline time.Time }
 // awaitProducers begins the wait. The caller holds role exclusively.
 func (p *Partition) awaitProducers(key *metadata.Tier) {
 	if p.env.tiering != nil && key.Start < key.End && !p.state.ofSource() {
-		p.tier.recovery.Store(&producerRecovery{time.Now().Add(recoveryPatience)})
+		p.tier.recovery.Store(&producerRecovery{time.Now().Add(recoveryTimeout)})
 		p.env.tiering.Wake(p)
 	}
 }
@@ -78,7 +78,7 @@ func (p *Partition) adoptProducers(ctx context.Context, at FetchPosition) error 
 		return err
 	}
 	previous := log.EpochAt(at.Offset - 1)
-	err = p.cut(log, func() error {
+	err = p.shortenLog(log, func() error {
 		if err := beginAgain(log, at.Offset); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ var Faults = []Fault{
 	{"writers-wait-for-returning-replica", "699c288", "returned", "./replication TestWritersDoNotWaitForAReturningReplica", []edit{
 		after("replication", "func (r Replica) AwaitedUntil(maxLagMs int64) int64 {", "return r.CaughtUpMs + maxLagMs"),
 	}},
-	{"log-is-opened-once", "34edb69", stuck, "./replication TestLogThatIsMadeLater", []edit{after("replication", "func (l *lane) reopenLater() {", "return")}},
+	{"log-is-opened-once", "34edb69", stuck, "./replication TestLogThatIsMadeLater", []edit{after("replication", "func (l *logDirWorker) reopenLater() {", "return")}},
 
 	{"retention-takes-new-record", "aaf37f1", "^P1[78] ", "./storage TestRetentionKeepsWhatCameSince", []edit{
 		after("storage", "func (l *Log) forceRoll(end int64, now time.Time) (rolled bool, err error) {", "_ = l.makeSpare(); end = l.LogEndOffset()"),

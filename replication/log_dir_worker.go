@@ -19,26 +19,21 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// lane is one log directory's part of a Manager: the replicas that are in it, and
-// all that works on them without a request: what metadata asks of them, the
-// fetchers that copy them, the proposals of their in-sync sets. A directory that
-// hangs, which is one whose disk neither does what it is asked nor fails, holds up
-// its lane and no other.
+// logDirWorker is the part of a Manager for one log directory. It has the directory's replicas, and all work on them that no
+// request drives: applying metadata, the fetchers that copy the replicas, and the proposals of ISR changes. A directory
+// hangs if its disk neither completes nor fails an operation. Such a directory blocks only its own worker.
 //
-// Metadata is applied by one goroutine, which runs while there is something to
-// apply. It goes from turn to turn; where one takes long it goes on with the
-// newest, and what lay between is one change. So the order of what happens to a
-// replica is that of the metadata, and however long a directory hangs, no more than
-// one image waits for it.
+// One goroutine applies the metadata, and runs while there is something to apply. It applies one turn after the other. If a
+// turn takes long, the goroutine continues with the newest turn, and treats the turns in between as one change. So a replica
+// changes in the order of the metadata, and at most one image waits for a directory, however long the directory hangs.
 //
-// A replica is in one lane from the turn in which metadata brings it to the one in
-// which the lane has taken it away (placement). That goes by the partition's name:
-// a topic that was deleted and created anew while the directory hung waits for the
-// deletion, since the old log is in the new one's place until then.
-type lane struct {
+// A replica belongs to one worker, from the turn in which the metadata adds the replica to the turn in which the worker has
+// removed it (placement). The partition's name decides. So a topic that was deleted and created again while the directory
+// hung waits for the deletion, because the old log occupies the new log's place until then.
+type logDirWorker struct {
 	m   *Manager
 	dir string
-	// env is what the replicas need, with the lane's own inSync.
+	// env is what the replicas need, with the worker's own inSync.
 	env      environment
 	fetchers *fetchers
 	inSync   *inSync // nil without AlterPartition
@@ -51,7 +46,7 @@ type lane struct {
 	// wanted is the newest turn that was not begun; nil: there is none.
 	wanted  *turn
 	running bool
-	// again says that what could not be opened is due; a closed lane opens nothing more.
+	// again says that what could not be opened is due; a closed worker opens nothing more.
 	again, closed bool
 	// done is the number of the last turn that is finished. Then finished is closed
 	// and replaced.
@@ -80,8 +75,8 @@ type turn struct {
 	listings int64
 }
 
-func newLane(m *Manager, dir string, number int) *lane {
-	l := &lane{m: m, dir: dir, env: m.env, finished: make(chan struct{}), parts: map[PartitionID]*Partition{}}
+func newLogDirWorker(m *Manager, dir string, number int) *logDirWorker {
+	l := &logDirWorker{m: m, dir: dir, env: m.env, finished: make(chan struct{}), parts: map[PartitionID]*Partition{}}
 	l.unopened.isNew = map[*Partition]bool{}
 	l.unopened.pause = backoff.Backoff{First: firstReopen, Longest: lastReopen}
 	l.health = m.watchDir(l)
@@ -98,8 +93,8 @@ func newLane(m *Manager, dir string, number int) *lane {
 	return l
 }
 
-// give has the lane apply a turn. It does not wait.
-func (l *lane) give(t *turn) {
+// give has the worker apply a turn. It does not wait.
+func (l *logDirWorker) give(t *turn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wanted = t
@@ -110,7 +105,7 @@ func (l *lane) give(t *turn) {
 }
 
 // run applies until nothing is wanted.
-func (l *lane) run() {
+func (l *logDirWorker) run() {
 	for {
 		t, again := l.next()
 		if t == nil && !again {
@@ -130,7 +125,7 @@ func (l *lane) run() {
 }
 
 // next takes what is wanted. The goroutine ends if that is nothing.
-func (l *lane) next() (t *turn, again bool) {
+func (l *logDirWorker) next() (t *turn, again bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t, again = l.wanted, l.again
@@ -140,7 +135,7 @@ func (l *lane) next() (t *turn, again bool) {
 }
 
 // finish applies a turn and tells who waits for it.
-func (l *lane) finish(t *turn) {
+func (l *logDirWorker) finish(t *turn) {
 	l.apply(t)
 	l.applied = t
 	l.step()
@@ -153,13 +148,16 @@ func (l *lane) finish(t *turn) {
 }
 
 // step notes that the directory let something be done.
-func (l *lane) step() { l.stepping.Step() }
+func (l *logDirWorker) step() { l.stepping.Step() }
 
-// hangs reports whether the directory is stalled, or the lane's step is slow. Such a lane is not waited for, and gets no new replicas.
-func (l *lane) hangs() bool { return l.health.rejects.Load() || l.health.Slow(diskwatch.Metadata) }
+// hangs reports whether the directory is stalled, or the worker's step is slow. Such a worker is not waited for, and gets no
+// new replicas.
+func (l *logDirWorker) hangs() bool {
+	return l.health.rejects.Load() || l.health.Slow(diskwatch.Metadata)
+}
 
 // reached returns whether a turn is finished, and else what is closed when one is.
-func (l *lane) reached(turn int64) (yes bool, next <-chan struct{}) {
+func (l *logDirWorker) reached(turn int64) (yes bool, next <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.done >= turn, l.finished
@@ -167,7 +165,7 @@ func (l *lane) reached(turn int64) (yes bool, next <-chan struct{}) {
 
 // await returns when a turn is finished, or the directory hangs. It is called by
 // Apply.
-func (l *lane) await(turn int64) {
+func (l *logDirWorker) await(turn int64) {
 	for {
 		yes, next := l.reached(turn)
 		if yes || l.hangs() {
@@ -181,7 +179,7 @@ func (l *lane) await(turn int64) {
 }
 
 // awaitDone returns when a turn is finished, or ctx ends.
-func (l *lane) awaitDone(ctx context.Context, turn int64) error {
+func (l *logDirWorker) awaitDone(ctx context.Context, turn int64) error {
 	for {
 		yes, next := l.reached(turn)
 		if yes {
@@ -195,15 +193,15 @@ func (l *lane) awaitDone(ctx context.Context, turn int64) error {
 	}
 }
 
-// all lists the replicas of the lane.
-func (l *lane) all() []*Partition {
+// all lists the replicas of the worker.
+func (l *logDirWorker) all() []*Partition {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Values(l.parts))
 }
 
 // setPart notes the replica of a partition, nil for none.
-func (l *lane) setPart(id PartitionID, p *Partition) {
+func (l *logDirWorker) setPart(id PartitionID, p *Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p == nil {
@@ -213,8 +211,8 @@ func (l *lane) setPart(id PartitionID, p *Partition) {
 	}
 }
 
-// apply makes the lane's replicas what a turn says.
-func (l *lane) apply(t *turn) {
+// apply makes the worker's replicas what a turn says.
+func (l *logDirWorker) apply(t *turn) {
 	delta, before := t.delta, l.applied
 	first := before == nil
 	if first {
@@ -266,12 +264,12 @@ func (l *lane) apply(t *turn) {
 // deleted, created anew or moved away while this broker was down. They are not
 // deleted, as Kafka does not: should it be the metadata that is wrong, the data
 // is still there. It is called once, before any replica is made.
-func (l *lane) setStraysAside(img *metadata.Image) {
+func (l *logDirWorker) setStraysAside(img *metadata.Image) {
 	for _, log := range l.m.opts.Logs.Logs() {
 		if log.Dir() != l.dir {
 			continue
 		}
-		if why := stray(log, img, l.m.opts.NodeID); why != "" {
+		if why := strayReason(log, img, l.m.opts.NodeID); why != "" {
 			l.setAside(log, img, why)
 			l.step()
 		}
@@ -280,7 +278,7 @@ func (l *lane) setStraysAside(img *metadata.Image) {
 
 // setAside makes a log a stray, which only an operator brings back. Only an operator deletes it, too, unless the metadata
 // records that a move of the balancer has made it obsolete.
-func (l *lane) setAside(log *storage.Log, img *metadata.Image, why string) {
+func (l *logDirWorker) setAside(log *storage.Log, img *metadata.Image, why string) {
 	tp, told, rename := log.TopicPartition(), l.m.opts.Log, l.m.opts.Logs.StrayLog
 	if slices.Contains(partitionOfLog(img, log).Vacated, l.m.opts.NodeID) && !mayHaveLastCopy(img, log) {
 		why, rename = "the balancer has rebuilt the replica on another broker, and the log will be deleted", l.m.opts.Logs.StrayObsoleteLog
@@ -300,8 +298,8 @@ func partitionOfLog(img *metadata.Image, log *storage.Log) *metadata.Partition {
 	return &metadata.Partition{}
 }
 
-// stray tells why a log found at start has no place in the image, or "".
-func stray(log *storage.Log, img *metadata.Image, node int32) string {
+// strayReason returns the reason why a log that was found at the start has no place in the image, or "".
+func strayReason(log *storage.Log, img *metadata.Image, node int32) string {
 	tp := log.TopicPartition()
 	t := img.Topic(tp.Topic)
 	switch {
@@ -325,7 +323,7 @@ func stray(log *storage.Log, img *metadata.Image, node int32) string {
 // in-sync set of it counts: a member that left a set because of which too few were
 // left may be elected, so that nothing may be committed without it. What makes it
 // smaller is taken over with the rest of the configuration, after the sets.
-func (l *lane) raiseMinISR(delta *metadata.Delta, img *metadata.Image) {
+func (l *logDirWorker) raiseMinISR(delta *metadata.Delta, img *metadata.Image) {
 	raise := func(t *metadata.Topic) {
 		minISR := sync.OnceValue(func() int32 { return l.m.opts.Config.Topic(t.Configs).MinInsyncReplicas })
 		for p := range l.of(t) {
@@ -346,8 +344,8 @@ func (l *lane) raiseMinISR(delta *metadata.Delta, img *metadata.Image) {
 	}
 }
 
-// of yields the lane's replicas of a topic.
-func (l *lane) of(t *metadata.Topic) func(yield func(*Partition) bool) {
+// of yields the worker's replicas of a topic.
+func (l *logDirWorker) of(t *metadata.Topic) func(yield func(*Partition) bool) {
 	return func(yield func(*Partition) bool) {
 		for n := range t.Partitions {
 			if p := l.parts[PartitionID{Topic: storage.TopicID(t.ID), Partition: int32(n)}]; p != nil && !yield(p) {
@@ -357,8 +355,8 @@ func (l *lane) of(t *metadata.Topic) func(yield func(*Partition) bool) {
 	}
 }
 
-// applyTopic creates, reassigns and configures the lane's replicas of one topic.
-func (l *lane) applyTopic(d metadata.TopicDelta, at *turn, first bool) {
+// applyTopic creates, reassigns and configures the worker's replicas of one topic.
+func (l *logDirWorker) applyTopic(d metadata.TopicDelta, at *turn, first bool) {
 	t, node := d.New, l.m.opts.NodeID
 	cfg := sync.OnceValue(func() config.TopicConfig { return l.m.opts.Config.Topic(t.Configs) })
 	for _, n := range d.Partitions {
@@ -402,11 +400,11 @@ func hadReplica(t *metadata.Topic, n, broker int32) bool {
 
 // create opens the log of a partition. When that fails the replica is there and
 // answers KAFKA_STORAGE_ERROR. It is nil if its place is, or was in this turn, in another
-// lane.
-func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicConfig, at *turn, isNew bool) *Partition {
+// worker.
+func (l *logDirWorker) create(t *metadata.Topic, n int32, effective func() config.TopicConfig, at *turn, isNew bool) *Partition {
 	m := l.m
 	tp := storage.TopicPartition{Topic: t.Name, Partition: n}
-	if m.placement.laneOf(tp, at.number) != l {
+	if m.placement.workerOf(tp, at.number) != l {
 		return nil
 	}
 	cfg := effective()
@@ -416,7 +414,7 @@ func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicC
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		m.opts.Log.Warn().Err(err).Stringer("partition", tp).Msg("partition is offline until another log directory responds")
-	} else if err != nil && !l.isClosed() { // the lane of a stalled directory may outlive the storage
+	} else if err != nil && !l.isClosed() { // the worker of a stalled directory may outlive the storage
 		m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("partition is offline")
 	}
 	p := l.newReplica(t, n, &cfg, log, err)
@@ -427,7 +425,7 @@ func (l *lane) create(t *metadata.Topic, n int32, effective func() config.TopicC
 }
 
 // newReplica makes a replica of a log, or of the error in its place.
-func (l *lane) newReplica(t *metadata.Topic, n int32, cfg *config.TopicConfig, log *storage.Log, err error) *Partition {
+func (l *logDirWorker) newReplica(t *metadata.Topic, n int32, cfg *config.TopicConfig, log *storage.Log, err error) *Partition {
 	p := newPartition(&l.env, t.Name, storage.TopicID(t.ID), n, t.Internal, log, err)
 	p.missing, p.volume = errors.Is(err, errMissing), l.m.volumeOf(p.id, p.index)
 	p.dirHealth.Store(cmp.Or(l.m.healthOf(p.dir()), l.health))
@@ -474,7 +472,7 @@ func (m *Manager) mayStartEmpty(tp storage.TopicPartition, id storage.TopicID, p
 	return nil
 }
 
-func (l *lane) openLog(tp storage.TopicPartition, id storage.TopicID, cfg storage.LogConfig, isNew bool, part *metadata.Partition) (*storage.Log, error) {
+func (l *logDirWorker) openLog(tp storage.TopicPartition, id storage.TopicID, cfg storage.LogConfig, isNew bool, part *metadata.Partition) (*storage.Log, error) {
 	logs := l.m.opts.Logs
 	if logs.Log(tp) == nil && !isNew {
 		if err := l.m.mayStartEmpty(tp, id, part); err != nil {
@@ -483,8 +481,8 @@ func (l *lane) openLog(tp storage.TopicPartition, id storage.TopicID, cfg storag
 	}
 	log, err := logs.CreateLogIn(l.dir, tp, id, cfg)
 	// A directory that fails only now leaves a new log to the others. The replica
-	// stays in this lane, which has nothing else to wait for any more.
-	for _, other := range l.m.lanes {
+	// stays in this worker, which has nothing else to wait for any more.
+	for _, other := range l.m.workers {
 		if err == nil || !isNew || !errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
@@ -497,7 +495,7 @@ func (l *lane) openLog(tp storage.TopicPartition, id storage.TopicID, cfg storag
 
 // assign gives a replica its role, makes it visible, and tells the listeners if
 // its leadership changed.
-func (l *lane) assign(p *Partition, part *metadata.Partition, t *turn) {
+func (l *logDirWorker) assign(p *Partition, part *metadata.Partition, t *turn) {
 	m := l.m
 	leader := part.Leader
 	if leader == m.opts.NodeID && !t.granted {
@@ -544,7 +542,7 @@ func moving(img *metadata.Image, part *metadata.Partition) *metadata.Partition {
 
 // fetch has a replica copied from its leader, if it follows one. Leaders listen
 // to no process that was not granted a registration.
-func (l *lane) fetch(p *Partition, t *turn) {
+func (l *logDirWorker) fetch(p *Partition, t *turn) {
 	if leader, epoch, ok := p.followsWhom(); ok && t.granted {
 		l.fetchers.follow(p, leader, epoch, p.wantsBucket(t.img, leader))
 	} else {
@@ -552,8 +550,8 @@ func (l *lane) fetch(p *Partition, t *turn) {
 	}
 }
 
-// deleteTopic removes the lane's replicas of a topic that a turn lacks.
-func (l *lane) deleteTopic(t *metadata.Topic, at *turn) {
+// deleteTopic removes the worker's replicas of a topic that a turn lacks.
+func (l *logDirWorker) deleteTopic(t *metadata.Topic, at *turn) {
 	for p := range l.of(t) {
 		l.retire(p, kerr.UnknownTopicOrPartition, at)
 	}
@@ -561,7 +559,7 @@ func (l *lane) deleteTopic(t *metadata.Topic, at *turn) {
 
 // retire takes a replica away. Its log is deleted only if an unbroken watch of the metadata has brought the change. After
 // a new listing the log is set aside, as at a start: the metadata may have gone back in time.
-func (l *lane) retire(p *Partition, why error, at *turn) {
+func (l *logDirWorker) retire(p *Partition, why error, at *turn) {
 	m := l.m
 	l.discard(p, why)
 	tp := p.TopicPartition()
@@ -583,7 +581,7 @@ func (l *lane) retire(p *Partition, why error, at *turn) {
 }
 
 // discard takes a replica out of service. Its log stays.
-func (l *lane) discard(p *Partition, why error) {
+func (l *logDirWorker) discard(p *Partition, why error) {
 	m := l.m
 	m.hide(p)
 	delete(l.unopened.isNew, p)
@@ -596,7 +594,7 @@ func (l *lane) discard(p *Partition, why error) {
 
 // applyBrokerConfigs gives all logs their configuration anew when the defaults
 // of topics may have changed.
-func (l *lane) applyBrokerConfigs(delta *metadata.Delta, img *metadata.Image) {
+func (l *logDirWorker) applyBrokerConfigs(delta *metadata.Delta, img *metadata.Image) {
 	if !l.m.defaultsChanged(delta) {
 		return
 	}
@@ -605,8 +603,8 @@ func (l *lane) applyBrokerConfigs(delta *metadata.Delta, img *metadata.Image) {
 	}
 }
 
-// configure gives the lane's replicas of a topic its effective configuration.
-func (l *lane) configure(t *metadata.Topic, img *metadata.Image) {
+// configure gives the worker's replicas of a topic its effective configuration.
+func (l *logDirWorker) configure(t *metadata.Topic, img *metadata.Image) {
 	var cfg *config.TopicConfig
 	for p := range l.of(t) {
 		if cfg == nil {
@@ -620,7 +618,7 @@ func (l *lane) configure(t *metadata.Topic, img *metadata.Image) {
 }
 
 // setConfig gives a replica what of the configuration is not its log's.
-func (l *lane) setConfig(p *Partition, cfg *config.TopicConfig) {
+func (l *logDirWorker) setConfig(p *Partition, cfg *config.TopicConfig) {
 	p.setMinISR(cfg.MinInsyncReplicas)
 	l.setBucketDelay(p, cfg)
 	p.schemaValidation.Store(cfg.SchemaValidation)
@@ -630,7 +628,7 @@ func (l *lane) setConfig(p *Partition, cfg *config.TopicConfig) {
 
 // eligibilityChanged has all replicas reconsider. For example, a follower that was
 // fenced no longer holds back the watermark.
-func (l *lane) eligibilityChanged() {
+func (l *logDirWorker) eligibilityChanged() {
 	for _, p := range l.parts {
 		p.reconsider()
 		l.step()

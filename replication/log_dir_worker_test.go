@@ -505,7 +505,7 @@ func laneModel(t *testing.T, rnd *rand.Rand) {
 		w.set(list...)
 		for _, topic := range topics {
 			for n := range int32(topic.partitions) {
-				l := w.m.placement.laneOf(storage.TopicPartition{Topic: topic.name, Partition: n}, w.m.turns.Load())
+				l := w.m.placement.workerOf(storage.TopicPartition{Topic: topic.name, Partition: n}, w.m.turns.Load())
 				here, done := slices.Contains(topic.replicas, 1), false
 				if here {
 					done, _ = l.reached(w.m.turns.Load())
@@ -594,7 +594,7 @@ func checkReplica(t *testing.T, w *world, topic *testTopic, n int32) {
 		return
 	}
 	if err != nil {
-		t.Errorf("%s-%d in %s: %v", topic.name, n, w.m.placement.laneOf(storage.TopicPartition{Topic: topic.name, Partition: n}, w.m.turns.Load()).dir, err)
+		t.Errorf("%s-%d in %s: %v", topic.name, n, w.m.placement.workerOf(storage.TopicPartition{Topic: topic.name, Partition: n}, w.m.turns.Load()).dir, err)
 		return
 	}
 	s := p.Snapshot()

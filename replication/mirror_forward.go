@@ -155,7 +155,7 @@ func (l *leadership) checkForwarding() error {
 	case l.rejectsUnconfirmed(-1):
 		return errUnconfirmed
 	}
-	if err := l.refusesCopies(l.log.Load(), nil); err != nil {
+	if err := l.checkSpaceForCopy(l.log.Load(), nil); err != nil {
 		return err
 	}
 	return l.state.enoughInSync()

@@ -28,7 +28,7 @@ func newShadow(t *testing.T, replicas ...int32) *testShadow {
 		stops: new(stops), isolatedSinceMs: new(atomic.Int64),
 		nodeID: 1, now: time.Now, elapsed: func() time.Duration { return time.Since(began) }, maxLagMs: 30_000, isrChanges: new(ISRChanges), startOvers: new(startOverCounts),
 		brokerState: func(int32) (int64, bool) { return 7, true },
-		source:      &fromSource{throttle: newThrottle(1, time.Second, time.Now), news: make(chan struct{}, 1)},
+		source:      &fromSource{throttle: newThrottle(1, time.Second, time.Now), epochWanted: make(chan struct{}, 1)},
 	}
 	s := &testShadow{Partition: newPartition(env, "t", storage.TopicID{1}, 0, false, newLog(t), nil), t: t, replicas: replicas}
 	s.become(metadata.LinkShadow, 1000)
@@ -68,7 +68,7 @@ func (s *testShadow) mustGet(epoch int32, n int) {
 
 func (s *testShadow) status() Shadow {
 	s.catchUpWithSourceStart()
-	status, _ := s.shadow(time.Time{}, nil)
+	status, _ := s.mirrorStatus(time.Time{}, nil)
 	return status
 }
 

@@ -29,7 +29,7 @@ var errAwaitsEpoch = errors.New("the partition waits for a new leader epoch")
 type copying struct {
 	// sourceStart and sourceEnd are the source's log start and high watermark as it told them last.
 	sourceStart, sourceEnd int64
-	// endAtStart is sourceEnd as it was when sourceStart last changed; see shadow_pruned.go.
+	// endAtStart is sourceEnd as it was when sourceStart last changed; see mirror_pruned.go.
 	endAtStart int64
 	// caughtUp is when the log last had all that the source had told of, by environment.elapsed.
 	caughtUp time.Duration
@@ -41,13 +41,14 @@ type copying struct {
 	watchedFrom time.Duration
 	// wantsEpoch is the leader epoch below which nothing more is appended.
 	wantsEpoch int32
-	// cutAt is where the log was cut back to last, Unknown if it was not.
-	cutAt int64
-	// cutBack counts the records that the source took back, missed those that it deleted before they were copied.
-	cutBack, missed int64
+	// truncatedAt is the offset to which the log was last truncated, or Unknown if it was not truncated.
+	truncatedAt int64
+	// truncatedRecords counts the records that the source has truncated. missed counts the records that the source deleted
+	// before they were copied.
+	truncatedRecords, missed int64
 	// returned counts the records below the log start that the source had deleted, and has again.
 	returned int64
-	// recopies counts how often the log started empty again; see shadow_removals.go.
+	// recopies counts how often the log started empty again; see mirror_removals.go.
 	recopies int
 	// startsOver is set while the log is emptied for that purpose.
 	startsOver bool
@@ -83,11 +84,11 @@ func (l *leadership) followLink() {
 		return
 	}
 	if l.copying == nil {
-		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, cutAt: Unknown, caughtUp: l.env.elapsed()}
+		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, truncatedAt: Unknown, caughtUp: l.env.elapsed()}
 		l.copying.firstCatchUp = make(chan struct{})
 	}
 	if c := l.copying; c.acknowledgements != link.Acknowledgements {
-		c.acknowledgements, c.cutBack, c.missed, c.returned, c.recopies = link.Acknowledgements, 0, 0, 0, 0
+		c.acknowledgements, c.truncatedRecords, c.missed, c.returned, c.recopies = link.Acknowledgements, 0, 0, 0, 0
 	}
 }
 
@@ -127,8 +128,9 @@ func (p *Partition) AwaitSwitch(ctx context.Context) bool {
 	return p.state.link == nil
 }
 
-// refusedByShadow is the error for an append. Coordinators write markers before clients may write. The caller holds role.
-func (l *leadership) refusedByShadow(origin storage.Origin) error {
+// checkMirrorAppend returns the error for an append to a mirror partition. Coordinators write markers before clients may
+// write. The caller holds role.
+func (l *leadership) checkMirrorAppend(origin storage.Origin) error {
 	if s := &l.state; s.ofSource() || origin == storage.Client {
 		return fmt.Errorf("%w: %s follows the link %s: %w", kerr.NotEnoughReplicas, l.topic, s.link.Name, ErrShadow)
 	}
@@ -236,21 +238,21 @@ func (l *leadership) followSourceStart(log *storage.Log) error {
 	return nil
 }
 
-// cutAsLeader is the rest of cut for the leader of a shadow, whose log began at start and ended at end.
-// Consumers look for a truncation only in a new leader epoch, so no records come before that. The caller
+// noteMirrorTruncation is the rest of shortenLog for the leader of a mirror partition, whose log began at start and ended at
+// end. Consumers check for a truncation only in a new leader epoch, so no records are appended before that epoch. The caller
 // holds role exclusively, and mu.
-func (l *leadership) cutAsLeader(start, end int64) {
+func (l *leadership) noteMirrorTruncation(start, end int64) {
 	s, c := &l.state, l.copying
 	l.epochStart = min(l.epochStart, l.logEnd)
-	l.noteCut(l.logEnd)
+	l.noteTruncation(l.logEnd)
 	l.forgetFollowers()
 	l.dismissDegraded()
 	switch lost := end - max(l.logEnd, start); {
 	case c.startsOver:
 	case lost > 0:
-		c.cutAt, c.wantsEpoch = l.logEnd, max(c.wantsEpoch, s.leaderEpoch+1)
-		c.cutBack += lost
-		l.env.source.cutBack.Add(lost)
+		c.truncatedAt, c.wantsEpoch = l.logEnd, max(c.wantsEpoch, s.leaderEpoch+1)
+		c.truncatedRecords += lost
+		l.env.source.truncatedRecords.Add(lost)
 		l.env.source.tell()
 	case l.isShareState() && l.logEnd > end:
 		c.wasWhole = false
@@ -273,7 +275,7 @@ func (p *Partition) epochEnd(log *storage.Log, epoch int32) (end EpochEnd) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l := p.leadership.Load(); l != nil && l.copying != nil && l.copying.cutAt == logEnd && latest != NoEpoch {
+	if l := p.leadership.Load(); l != nil && l.copying != nil && l.copying.truncatedAt == logEnd && latest != NoEpoch {
 		return EpochEnd{latest, logEnd}
 	}
 	return EpochEnd{epoch, notEnded}

@@ -18,15 +18,15 @@ import (
 // fromSource is what all shadows of a broker share.
 type fromSource struct {
 	// throttle is the link's rate. It counts all bytes, too.
-	throttle                *throttle
-	cutBack, missed, errors atomic.Int64
-	// news holds a token when a shadow wants a new leader epoch.
-	news chan struct{}
+	throttle                         *throttle
+	truncatedRecords, missed, errors atomic.Int64
+	// epochWanted holds a token when a mirror partition needs a new leader epoch.
+	epochWanted chan struct{}
 }
 
 func (s *fromSource) tell() {
 	select {
-	case s.news <- struct{}{}:
+	case s.epochWanted <- struct{}{}:
 	default:
 	}
 }
@@ -50,14 +50,14 @@ type SourceStats struct {
 // SourceStats returns the counts.
 func (m *Manager) SourceStats() SourceStats {
 	s := m.env.source
-	return SourceStats{Bytes: s.throttle.total.Load(), Errors: s.errors.Load(), CutBack: s.cutBack.Load(), Missed: s.missed.Load()}
+	return SourceStats{Bytes: s.throttle.total.Load(), Errors: s.errors.Load(), CutBack: s.truncatedRecords.Load(), Missed: s.missed.Load()}
 }
 
 // Copier has the shadows that this broker leads copy from a source. Like followers, they share the
 // fetchers for each log directory and broker. Its methods may be called from any goroutine.
 type Copier struct {
 	m        *Manager
-	fetchers map[*lane]*fetchers
+	fetchers map[*logDirWorker]*fetchers
 
 	mu     sync.Mutex
 	routed map[*Partition]*fetchers
@@ -69,10 +69,10 @@ const LinkClientPrefix = "gregor-follow-"
 
 // NewCopier returns a copier that copies nothing before Route. connect leads to a broker of the source.
 func (m *Manager) NewCopier(connect func(broker int32, clientID string) Leader) *Copier {
-	c := &Copier{m: m, fetchers: map[*lane]*fetchers{}}
+	c := &Copier{m: m, fetchers: map[*logDirWorker]*fetchers{}}
 	o := m.opts
 	o.Connect, o.Log = connect, o.Log.With().Str("of", "source").Logger()
-	for n, l := range m.lanes {
+	for n, l := range m.workers {
 		fs := newFetchers(&o, fmt.Sprintf("%s%d-%d", LinkClientPrefix, o.NodeID, n), m.env.source.throttle, m.epoch.Load)
 		fs.source, fs.most, fs.memory = m.env.source, mostLinkFetchers, m.fetcherMemory
 		c.fetchers[l] = fs
@@ -82,7 +82,7 @@ func (m *Manager) NewCopier(connect func(broker int32, clientID string) Leader) 
 
 // Close ends the fetchers and waits for them, except for those of a stalled log directory.
 func (c *Copier) Close() {
-	for _, l := range c.m.lanes {
+	for _, l := range c.m.workers {
 		closed := make(chan struct{})
 		go func() {
 			defer close(closed)
@@ -95,10 +95,10 @@ func (c *Copier) Close() {
 	}
 }
 
-// replicas lists the replicas of the lanes that do not hang, and the fetchers of each replica.
+// replicas lists the replicas of the workers that do not hang, and the fetchers of each replica.
 func (c *Copier) replicas() (all []*Partition, of map[*Partition]*fetchers) {
 	of = map[*Partition]*fetchers{}
-	for _, l := range c.m.lanes {
+	for _, l := range c.m.workers {
 		if l.hangs() {
 			continue
 		}
@@ -110,7 +110,7 @@ func (c *Copier) replicas() (all []*Partition, of map[*Partition]*fetchers) {
 }
 
 // News holds a token when a shadow wants a new leader epoch; see Shadow.WantsEpoch.
-func (c *Copier) News() <-chan struct{} { return c.m.env.source.news }
+func (c *Copier) News() <-chan struct{} { return c.m.env.source.epochWanted }
 
 // Route has each shadow copy from the source's broker that leaderOf names, or from none if that is negative.
 // It is to be called when the metadata of either cluster has changed.
@@ -195,23 +195,23 @@ type Shadow struct {
 	Trouble string
 }
 
-// Shadows lists the shadows that this broker leads, but for those in a directory that hangs or has failed.
-// It also moves their log starts, where the source's was ahead of what had been committed here.
+// Shadows lists the mirror partitions that this broker leads, except those in a directory that hangs or has failed. It also
+// advances their log start offsets, where the source's was ahead of what had been committed here.
 func (c *Copier) Shadows() []Shadow {
 	all, of := c.replicas()
 	followSourceStarts(all)
-	var shadows []Shadow
+	var mirrors []Shadow
 	for _, s := range Inspect(all, func(p *Partition) (Shadow, error) {
-		if s, ok := p.shadow(of[p].lastHeard(PartitionID{Topic: p.id, Partition: p.index})); ok {
+		if s, ok := p.mirrorStatus(of[p].lastHeard(PartitionID{Topic: p.id, Partition: p.index})); ok {
 			return s, nil
 		}
 		return Shadow{}, errNotFollowing
 	}) {
 		if s.Err == nil {
-			shadows = append(shadows, s.Value)
+			mirrors = append(mirrors, s.Value)
 		}
 	}
-	return shadows
+	return mirrors
 }
 
 // followSourceStarts does not wait for a slow fsync of a log. That log's start then moves after the report.
@@ -235,7 +235,7 @@ func (p *Partition) catchUpWithSourceStart() {
 	}
 }
 
-func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
+func (p *Partition) mirrorStatus(heard time.Time, problem error) (_ Shadow, ok bool) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	l, err := p.leads()
@@ -252,23 +252,23 @@ func (p *Partition) shadow(heard time.Time, trouble error) (_ Shadow, ok bool) {
 	if !heard.IsZero() && c.sourceEnd != Unknown && p.logEnd >= c.sourceEnd {
 		c.caughtUp = max(c.caughtUp, now-time.Since(heard)) // a session is silent about a partition without news
 	}
-	shadow := Shadow{
+	mirror := Shadow{
 		PartitionID: PartitionID{Topic: p.id, Partition: p.index}, LeaderEpoch: s.leaderEpoch, Start: start, End: p.logEnd, Stable: stable,
 		Replicated: s.enoughInSync() == nil && p.watermark.Load() == p.logEnd && !slices.ContainsFunc(l.followers, lacks),
 		SourceEnd:  c.sourceEnd, SinceCaughtUp: now - c.caughtUp, SinceWritten: Unknown, Writer: c.writer,
-		WantsEpoch: c.wantsEpoch, CutBack: c.cutBack, Missed: c.missed, Recopies: c.recopies, NeverCaughtUp: !c.wasWhole,
+		WantsEpoch: c.wantsEpoch, CutBack: c.truncatedRecords, Missed: c.missed, Recopies: c.recopies, NeverCaughtUp: !c.wasWhole,
 		CleanedBelow: log.CleanedBelow(), EpochsBelow: lastEpoch + 1, Returned: c.returned,
 	}
 	if c.written != Unknown {
-		shadow.SinceWritten = now - c.written
+		mirror.SinceWritten = now - c.written
 	}
 	if c.firstEnd != Unknown {
-		shadow.Watched = now - c.watchedFrom
+		mirror.Watched = now - c.watchedFrom
 	}
-	if trouble != nil {
-		shadow.Trouble = trouble.Error()
+	if problem != nil {
+		mirror.Trouble = problem.Error()
 	}
-	return shadow, true
+	return mirror, true
 }
 
 // SkipGap makes a compacted shadow that ends at from continue at to, by appending a batch without records. The caller
@@ -301,7 +301,7 @@ func (p *Partition) skipGap(from, to int64, epoch int32) error {
 
 // lastHeard says when the source last answered a session with the partition in it, and why the partition
 // is not copied. Both are zero if nobody tries.
-func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
+func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, problem error) {
 	fs.mu.Lock()
 	f := fs.all[fs.of[id].fetcherID]
 	fs.mu.Unlock()
@@ -316,9 +316,9 @@ func (fs *fetchers) lastHeard(id PartitionID) (heard time.Time, trouble error) {
 	case n.failures >= loudAfter && n.err != nil:
 		return heard, n.err
 	case n.failures > 0:
-		return heard, f.unanswered
+		return heard, f.exchangeErr
 	}
-	return f.heard, f.unanswered
+	return f.heard, f.exchangeErr
 }
 
 // withTopicRules gives a shadow no retention of its own: it deletes what the source deletes. It also marks internal topics, which
@@ -334,8 +334,8 @@ func withTopicRules(img *metadata.Image, t *metadata.Topic, cfg storage.LogConfi
 	return cfg
 }
 
-// applyLink tells the lane's shadows of the link's new state.
-func (l *lane) applyLink(before, t *turn) {
+// applyLink tells the worker's shadows of the link's new state.
+func (l *logDirWorker) applyLink(before, t *turn) {
 	for _, p := range l.parts {
 		if linkOf(before.img, p.id, p.index) != nil {
 			l.assign(p, t.img.TopicByID(metadata.ID(p.id)).Partitions[p.index], t)

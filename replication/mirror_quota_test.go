@@ -33,7 +33,7 @@ func TestShadowFallsBehindWhileAnswersAreWithheld(t *testing.T) {
 				return nil
 			}
 			synctest.Wait()
-			if got, _ := s.shadow(f.heard, nil); got.SinceCaughtUp != c.behind {
+			if got, _ := s.mirrorStatus(f.heard, nil); got.SinceCaughtUp != c.behind {
 				t.Errorf("%+v: behind by %v", c, got.SinceCaughtUp)
 			}
 		}

@@ -143,7 +143,7 @@ func (c *Copier) LeadersProducers(ctx context.Context, leader int32, req replica
 // Trouble implements replication.Tiering.
 func (c *Copier) Trouble() error {
 	for _, path := range c.o.Dirs {
-		if err := c.dirs[path].trouble.Load(); err != nil {
+		if err := c.dirs[path].problem.Load(); err != nil {
 			return fmt.Errorf("records cannot be copied to the bucket %s: %w", c.o.URL, *err)
 		}
 	}
@@ -186,8 +186,9 @@ type partition struct {
 	dir                            *directory
 	listing                        int64 // the last listing of dir that found the broker leading
 	upload, expiry, trim, recovery task
-	// doubts counts the calls of doubt that mend has yet to deal with. mendedRevision is the key that mend last dealt with.
-	doubts, mendedRevision int64
+	// verifyRequests counts the calls of markUnverified that mend has yet to handle. mendedRevision is the revision of the
+	// key that mend last handled.
+	verifyRequests, mendedRevision int64
 	// reportedTo is the end of the loss that NoteLoss has last accepted, at reportedAt.
 	reportedTo int64
 	reportedAt time.Time

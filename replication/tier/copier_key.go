@@ -116,12 +116,12 @@ func (c *Copier) nextName(part *partition, led replication.Led, series int64) ob
 	return object.Name{Series: series, Epoch: led.Epoch, Random: part.lastNumber}
 }
 
-// settle returns the key that a partition should have, as far as that does not depend on the bucket. periodic says that retention
-// is checked too.
-func (c *Copier) settle(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (next metadata.Tier, changed bool, err error) {
+// desiredKey returns the tier key that a partition should have, as far as that does not depend on the bucket. periodic says
+// that retention is checked too.
+func (c *Copier) desiredKey(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (next metadata.Tier, changed bool, err error) {
 	switch r, key := led.Log.Config().Remote, led.Key; {
 	case r.Tiered:
-		next, err = c.settleTiered(p, led, periodic, now)
+		next, err = c.desiredTieredKey(p, led, periodic, now)
 	case key == nil:
 		return next, false, nil
 	case !r.BackedUp && (key.End > 0 || key.Tiered):
@@ -137,7 +137,7 @@ func (c *Copier) settle(p *replication.Partition, led replication.Led, periodic 
 	return next, err == nil && (led.Key == nil || next != *led.Key), err
 }
 
-func (c *Copier) settleTiered(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (metadata.Tier, error) {
+func (c *Copier) desiredTieredKey(p *replication.Partition, led replication.Led, periodic bool, now time.Time) (metadata.Tier, error) {
 	var next metadata.Tier
 	switch key, continues := led.Key, led.ContinuesTier(); {
 	case !key.IsTiered() && (!hasObjects(key) || key.Compacted || !continues):

@@ -17,7 +17,7 @@ import (
 //
 //   - The log begins above the end of the key, because the metadata was restored from a backup and the disks have survived. The
 //     records in between are in objects that the key does not know.
-//   - The bucket may have lost an object; see doubt. The leader copies its disk again from the first lost offset that the disk has.
+//   - The bucket may have lost an object; see markUnverified. The leader copies its disk again from the first lost offset that the disk has.
 //     The key moves to the new objects once they have reached its end, so the key never goes back, and once a new listing has all
 //     of them. Lost offsets that the disk lacks stay in the key, which names them, and readers get an error for them.
 //
@@ -42,13 +42,13 @@ func (c *Copier) mend(ctx context.Context, part *partition, led replication.Led)
 	} else {
 		key = raised(r.key, led, key.Start)
 	}
-	repaired, doubts := part.repair != nil, c.doubt(part)
+	repaired, verifyRequests := part.repair != nil, c.markUnverified(part)
 	r, err := c.planRepair(ctx, part, led, key)
 	switch {
 	case err != nil:
 		return err
 	case r.list == nil:
-		return c.endRepair(ctx, part, r, doubts)
+		return c.endRepair(ctx, part, r, verifyRequests)
 	}
 	if part.repair = r; repaired {
 		return errors.New("the bucket has lost more records during the repair") // the next attempt follows a pause
@@ -63,7 +63,7 @@ func (part *partition) needsMending(led replication.Led) bool {
 	}
 	// A controller of version 0.4 does not see these fields, and so leaves a key alone that differs in nothing else. COMPAT(0.4)
 	asked := (led.Key.Damaged || max(led.Start, led.Key.Start) < led.Key.LostEnd) && led.Key.Revision != part.mendedRevision
-	return hasGap(led) || part.doubts > 0 || asked
+	return hasGap(led) || part.verifyRequests > 0 || asked
 }
 
 // mends is needsMending for a caller that does not hold mu.
@@ -228,8 +228,9 @@ func (c *Copier) continueRepair(ctx context.Context, part *partition, led replic
 	return err
 }
 
-// endRepair stores the key of a repair that has nothing to copy. doubts is the number of doubts before the repair's listing.
-func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, doubts int64) error {
+// endRepair stores the key of a repair that has nothing to copy. verifyRequests is the partition's count before the repair's
+// listing.
+func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, verifyRequests int64) error {
 	var revision int64
 	err := c.alter(ctx, part.p, r.epoch, func(now replication.Led) (metadata.Tier, bool) {
 		if !now.Key.IsTiered() || now.Key.Series != r.key.Series || now.Key.Object != r.replaces || now.Key.End > r.key.End {
@@ -247,7 +248,7 @@ func (c *Copier) endRepair(ctx context.Context, part *partition, r *repair, doub
 	part.readBack = nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if part.mendedRevision, part.lostHead = revision, r.lostHead; part.doubts == doubts {
+	if part.mendedRevision, part.lostHead = revision, r.lostHead; part.verifyRequests == verifyRequests {
 		part.trust()
 	}
 	return nil

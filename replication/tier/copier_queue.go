@@ -197,7 +197,7 @@ func (c *Copier) run(ctx context.Context, q *queue, next queued) {
 		q.pausedUntil, q.outages = now.Add(pauseAfter(q.outages)), q.outages+1
 	}
 	if outage && c.o.Bucket.lacksID.Load() {
-		c.doubtAll()
+		c.markAllUnverified()
 	}
 	if more {
 		q.offer(next.part, t, t.backlog, now)

@@ -62,7 +62,7 @@ func (b *readBack) damageIn(item object.Item) damage {
 
 // continueReadBack verifies some chunks of one object.
 func (c *Copier) continueReadBack(ctx context.Context, part *partition, led replication.Led) error {
-	c.doubt(part)
+	c.markUnverified(part)
 	b, chain := part.readBack, c.chainOf(part.p, led.Key)
 	item, err := itemAt(ctx, chain, b.next)
 	if err != nil {

@@ -31,8 +31,8 @@ type directory struct {
 	// putting has a value for each upload. Throttled or slow uploads take long, and must leave half of the store's slots to the
 	// restore points. Each directory has its own share of the other half, because the uploads from a disk that hangs never end.
 	putting chan struct{}
-	// trouble is why a tiered partition of the directory cannot be copied, or nil.
-	trouble atomic.Pointer[error]
+	// problem is the reason why a tiered partition of the directory cannot be copied, or nil.
+	problem atomic.Pointer[error]
 
 	// Only the scanning goroutine uses these fields. listings counts how often watched was listed anew, and outdated says that the
 	// next scan has to do that.
@@ -102,7 +102,7 @@ func (d *directory) list(partitions *replication.Manager) {
 // keys that do not depend on the bucket. periodic says that retention is checked too.
 func (c *Copier) scan(d *directory, periodic bool) (changes []metadata.TierChange) {
 	var work background.Work
-	var trouble *error
+	var problem *error
 	kept := d.watched[:0]
 	for _, w := range d.watched {
 		if w.quiet && w.log.HighWatermark() == w.highWatermark && w.log.LogStartOffset() == w.start {
@@ -124,15 +124,15 @@ func (c *Copier) scan(d *directory, periodic bool) (changes []metadata.TierChang
 		if found.next != nil {
 			changes = append(changes, changeOf(w.p, led, *found.next))
 		}
-		if found.trouble != nil {
-			trouble = new(found.trouble)
+		if found.problem != nil {
+			problem = new(found.problem)
 		}
 		moved := highWatermark != w.highWatermark && (w.log != nil || highWatermark != led.Stable)
 		kept = append(kept, watched{p: w.p, log: led.Log, start: led.Start, highWatermark: highWatermark, quiet: found.idle && !moved})
 	}
 	clear(d.watched[len(kept):])
 	d.watched = kept
-	d.trouble.Store(trouble)
+	d.problem.Store(problem)
 	return changes
 }
 
@@ -162,8 +162,8 @@ type finding struct {
 	next *metadata.Tier
 	// idle says that the partition has no work.
 	idle bool
-	// trouble is why a tiered partition cannot be copied.
-	trouble error
+	// problem is the reason why a tiered partition cannot be copied.
+	problem error
 }
 
 // look queues the tasks of a partition, unless the partition first needs another key.
@@ -181,9 +181,9 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	}
 	atRisk := led.Key.IsTiered() && hasObjects(led.Key)
 	if atRisk && c.o.Bucket.lacksID.Load() {
-		part.doubt()
+		part.markUnverified()
 	}
-	marks := atRisk && part.doubts > 0 && !led.Key.Damaged
+	marks := atRisk && part.verifyRequests > 0 && !led.Key.Damaged
 	c.mu.Unlock()
 
 	// A cut concerns neither a key that ends below it, nor a key that has nothing and ends where the log begins, as a new series does.
@@ -191,7 +191,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		p.ForgetCut(led.CutTo)
 		led.CutTo = math.MaxInt64
 	}
-	next, changed, err := c.settle(p, led, periodic, now)
+	next, changed, err := c.desiredKey(p, led, periodic, now)
 	var aged, expires bool
 	var wantsSeries string
 	if err == nil && !changed {
@@ -250,9 +250,9 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 		f.idle = err == nil && !expires && !part.busy() && !part.recovers && !p.LacksProducers()
 	case !led.Key.IsTiered():
 	case c.o.Image().BucketReadOnly():
-		f.trouble = errReadOnly
+		f.problem = errReadOnly
 	default:
-		f.trouble = part.upload.err
+		f.problem = part.upload.err
 	}
 	return f
 }

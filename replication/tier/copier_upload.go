@@ -84,7 +84,7 @@ func (c *Copier) extend(ctx context.Context, part *partition, led replication.Le
 	f, err := c.upload(ctx, part, led, key, nil, upTo, key.Compacted && !led.Mirror)
 	switch {
 	case errors.Is(err, errLostList) && key.Tiered:
-		c.doubt(part)
+		c.markUnverified(part)
 		return nil
 	case errors.Is(err, errCompacted), errors.Is(err, errLostList):
 		c.mu.Lock()

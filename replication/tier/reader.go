@@ -111,7 +111,7 @@ type coldPartition struct {
 	folder  string
 	arrived func()
 	chunks  []*chunk // in the order of their ends
-	lookups map[question]*lookup
+	lookups map[query]*lookup
 	// reading is the size of the chunk that was served at lastServed, and 0 from keepTime later on.
 	reading    int64
 	lastServed time.Time
@@ -287,7 +287,7 @@ func (r *Reader) partitionOf(log replication.ColdLog) *coldPartition {
 	id := seriesID{metadata.ID(log.Local.ID()), log.Key.Folder, log.Partition, log.Key.Series}
 	p := r.partitions[id]
 	if p == nil {
-		p = &coldPartition{id: id, folder: object.Folder(r.o.ClusterID(), id.folder, id.partition), lookups: map[question]*lookup{}}
+		p = &coldPartition{id: id, folder: object.Folder(r.o.ClusterID(), id.folder, id.partition), lookups: map[query]*lookup{}}
 		r.partitions[id] = p
 	}
 	p.topic, p.arrived = log.Topic, log.Arrived
@@ -341,7 +341,7 @@ func (r *Reader) Read(log replication.ColdLog, offset int64, maxBytes int, upTo 
 	if err != nil {
 		return storage.Slice{}, nil, err
 	}
-	batches, next, err := cutBatches(c.data, offset, maxBytes, upTo, minOneBatch)
+	batches, next, err := sliceBatches(c.data, offset, maxBytes, upTo, minOneBatch)
 	if err != nil || len(batches) == 0 {
 		r.release(c)
 		if err != nil {
@@ -361,8 +361,8 @@ func (r *Reader) Read(log replication.ColdLog, offset int64, maxBytes int, upTo 
 	return slice, c.of.AbortedIn(offset, next), nil
 }
 
-// cutBatches returns the batches from the one with offset on that fit into maxBytes and end below upTo, and the offset after them.
-func cutBatches(data []byte, offset int64, maxBytes int, upTo int64, minOneBatch bool) (batches []byte, next int64, err error) {
+// sliceBatches returns the batches from the one with offset on that fit into maxBytes and end below upTo, and the offset after them.
+func sliceBatches(data []byte, offset int64, maxBytes int, upTo int64, minOneBatch bool) (batches []byte, next int64, err error) {
 	size := 0
 	for next = offset; size < len(data); {
 		batch, rest, err := protocol.NextBatch(data[size:])

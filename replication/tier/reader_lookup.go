@@ -19,19 +19,19 @@ const mostLookups = 50_000
 
 var errTooManyLookups = fmt.Errorf("%w: more than %d lookups in the bucket at once", replication.ErrColdRead, mostLookups)
 
-type questionKind int
+type queryKind int
 
 const (
-	askChunk questionKind = iota
+	askChunk queryKind = iota
 	askOffsetForTime
 	askMaxTime
 	askTimeNear
 	askEpochEnd
 )
 
-// question identifies a lookup within a partition. start and end are the cold offsets, where the result depends on them.
-type question struct {
-	kind                 questionKind
+// query identifies a lookup within a partition. start and end are the cold offsets, if the result depends on them.
+type query struct {
+	kind                 queryKind
 	argument, start, end int64
 }
 
@@ -63,7 +63,7 @@ type search struct {
 	chain     object.Chain
 }
 
-func (r *Reader) newSearch(p *coldPartition, log replication.ColdLog, kind questionKind) search {
+func (r *Reader) newSearch(p *coldPartition, log replication.ColdLog, kind queryKind) search {
 	turns := r.footers.searchTurns
 	if kind == askChunk {
 		turns = r.footers.readTurns
@@ -76,7 +76,7 @@ func (r *Reader) newSearch(p *coldPartition, log replication.ColdLog, kind quest
 }
 
 // startLookup returns the lookup for a question, and runs work if there is none yet. The caller holds mu.
-func (r *Reader) startLookup(p *coldPartition, log replication.ColdLog, q question, work func(search, *lookup)) (*lookup, error) {
+func (r *Reader) startLookup(p *coldPartition, log replication.ColdLog, q query, work func(search, *lookup)) (*lookup, error) {
 	l := p.lookups[q]
 	if l != nil && !l.dueAgain() {
 		return l, nil
@@ -94,14 +94,14 @@ func (r *Reader) startLookup(p *coldPartition, log replication.ColdLog, q questi
 }
 
 // dropLookup forgets a lookup that has ended. The caller holds mu.
-func (r *Reader) dropLookup(p *coldPartition, q question) {
+func (r *Reader) dropLookup(p *coldPartition, q query) {
 	delete(p.lookups, q)
 	r.lookups--
 }
 
 // locate has the chunk of an offset found and loaded for a reader. It never returns nil. The caller holds mu.
 func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64) error {
-	q := question{kind: askChunk, argument: offset}
+	q := query{kind: askChunk, argument: offset}
 	if l := p.lookups[q]; l != nil && l.err != nil {
 		if l.turn != 0 && !l.dueAgain() { // a failure of read-ahead may be long past
 			return l.result(l)
@@ -122,7 +122,7 @@ func (r *Reader) locate(p *coldPartition, log replication.ColdLog, offset int64)
 // startLocating returns the lookup that finds the chunk of an offset. The lookup goes on to load that chunk: in its turn if a reader has
 // asked for it by then, and otherwise as read-ahead. The caller holds mu.
 func (r *Reader) startLocating(p *coldPartition, log replication.ColdLog, offset int64) (*lookup, error) {
-	q := question{kind: askChunk, argument: offset}
+	q := query{kind: askChunk, argument: offset}
 	return r.startLookup(p, log, q, func(s search, l *lookup) {
 		footer, err := s.footerAt(offset)
 		r.mu.Lock()
@@ -147,12 +147,12 @@ func (r *Reader) startLocating(p *coldPartition, log replication.ColdLog, offset
 	})
 }
 
-// answer returns the result of a lookup that depends on nothing but its argument and the cold offsets.
-func (r *Reader) answer(log replication.ColdLog, kind questionKind, argument int64, find func(search) (storage.TimestampOffset, error)) (storage.TimestampOffset, error) {
+// cachedLookup returns the result of a lookup that depends on nothing but its argument and the cold offsets.
+func (r *Reader) cachedLookup(log replication.ColdLog, kind queryKind, argument int64, find func(search) (storage.TimestampOffset, error)) (storage.TimestampOffset, error) {
 	r.mu.Lock()
 	defer r.unlock()
 	p := r.partitionOf(log)
-	l, err := r.startLookup(p, log, question{kind, argument, log.Key.Start, log.End}, func(s search, l *lookup) {
+	l, err := r.startLookup(p, log, query{kind, argument, log.Key.Start, log.End}, func(s search, l *lookup) {
 		found, err := find(s)
 		r.mu.Lock()
 		defer r.unlock()
@@ -167,12 +167,12 @@ func (r *Reader) answer(log replication.ColdLog, kind questionKind, argument int
 
 // OffsetForTime implements replication.Cold.
 func (r *Reader) OffsetForTime(log replication.ColdLog, ts int64) (storage.TimestampOffset, error) {
-	return r.answer(log, askOffsetForTime, ts, func(s search) (storage.TimestampOffset, error) { return s.offsetForTime(ts) })
+	return r.cachedLookup(log, askOffsetForTime, ts, func(s search) (storage.TimestampOffset, error) { return s.offsetForTime(ts) })
 }
 
 // MaxTime implements replication.Cold.
 func (r *Reader) MaxTime(log replication.ColdLog) (int64, error) {
-	found, err := r.answer(log, askMaxTime, 0, func(s search) (found storage.TimestampOffset, err error) {
+	found, err := r.cachedLookup(log, askMaxTime, 0, func(s search) (found storage.TimestampOffset, err error) {
 		found.Timestamp, err = s.maxTime()
 		return found, err
 	})
@@ -181,7 +181,7 @@ func (r *Reader) MaxTime(log replication.ColdLog) (int64, error) {
 
 // TimeNear implements replication.Cold.
 func (r *Reader) TimeNear(log replication.ColdLog, offset int64) (int64, error) {
-	found, err := r.answer(log, askTimeNear, offset, func(s search) (found storage.TimestampOffset, err error) {
+	found, err := r.cachedLookup(log, askTimeNear, offset, func(s search) (found storage.TimestampOffset, err error) {
 		footer, err := s.footerAt(offset)
 		if err == nil {
 			found.Timestamp = footer.Chunks[footer.ChunkAt(offset)].FirstTimestamp
@@ -193,7 +193,7 @@ func (r *Reader) TimeNear(log replication.ColdLog, offset int64) (int64, error) 
 
 // EpochEnd implements replication.Cold.
 func (r *Reader) EpochEnd(log replication.ColdLog, epoch int32) (replication.EpochEnd, error) {
-	found, err := r.answer(log, askEpochEnd, int64(epoch), func(s search) (storage.TimestampOffset, error) { return s.epochEnd(epoch) })
+	found, err := r.cachedLookup(log, askEpochEnd, int64(epoch), func(s search) (storage.TimestampOffset, error) { return s.epochEnd(epoch) })
 	return replication.EpochEnd{Epoch: found.LeaderEpoch, EndOffset: found.Offset}, err
 }
 

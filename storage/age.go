@@ -45,8 +45,8 @@ func (a *segmentAge) ofGroup(group []*segment) {
 	}
 }
 
-// cut is for a segment that was truncated to size.
-func (a *segmentAge) cut(size int64) {
+// truncate updates the age of a segment that was truncated to size.
+func (a *segmentAge) truncate(size int64) {
 	a.mu.Lock()
 	a.pos, a.youngest = min(a.pos, size), -1
 	a.mu.Unlock()
@@ -65,7 +65,7 @@ type judgement int8
 const (
 	young judgement = iota
 	old
-	doubtful // its headers say old, and somebody has to look
+	ageUnverified // its batch headers say that it is old, which has yet to be verified
 )
 
 // olderThan says whether all records of the segment are from before ms. Records without timestamps are from when they came.
@@ -91,7 +91,7 @@ func (s *segment) olderThan(ms int64, cfg *LogConfig) (judgement, error) {
 	case cfg.strictBefore(ms) && !s.age.unconfirmed.Load(), s.age.checked, s.age.pos >= s.size.Load():
 		return old, nil
 	}
-	return doubtful, nil
+	return ageUnverified, nil
 }
 
 // strictBefore says that any batch with a wrong header came to the topic before ms, and is therefore old.

@@ -74,8 +74,8 @@ func (l *Log) needsName(records []byte, origin Origin) bool {
 
 // nameRolled gives the rolled segments their names without waiting for housekeep.
 func (l *Log) nameRolled() error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (l *Log) appendLocked(records []byte, cfg *LogConfig, opts AppendOptions) (
 		} else if dup != nil {
 			return l.duplicateResult(dup), false, nil
 		}
-		if err := l.dir.space.refusesAppend(opts.Origin, len(records)); err != nil {
+		if err := l.dir.space.checkAppend(opts.Origin, len(records)); err != nil {
 			return AppendResult{}, work, err
 		}
 		if err := l.prepareActive(); err != nil {

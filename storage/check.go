@@ -359,7 +359,7 @@ func (w *recordWalk) rebuilt(b protocol.Batch, target protocol.Codec, in *inflat
 // rebuild makes a batch anew with another codec, or with the offset deltas that its records should have had. It goes record
 // by record, because there may be millions.
 func rebuild(b protocol.Batch, payload *payload, cfg *LogConfig, target protocol.Codec, nowMs int64) ([]byte, error) {
-	plain, err := payload.room(len(payload.plain) + binary.MaxVarintLen32*int(b.Count())) // offset deltas may take more bytes than they did
+	plain, err := payload.buffer(len(payload.plain) + binary.MaxVarintLen32*int(b.Count())) // offset deltas may take more bytes than they did
 	if err != nil {
 		return nil, err
 	}

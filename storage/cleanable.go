@@ -20,10 +20,10 @@ type cleanJob struct {
 	removes    bool  // see planRemovals
 	removable  int64 // bytes of tombstones and markers that may go
 	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
-	cuts, end int64
-	state     *agreed.State
-	// room is Log.cleanerRoom before the clean.
-	room int64
+	truncations, end int64
+	state            *agreed.State
+	// freeBytes is Log.cleanerFreeBytes before the cleaning.
+	freeBytes int64
 }
 
 // ratio is the dirty share of what can be cleaned.
@@ -44,7 +44,7 @@ func (j *cleanJob) done(end int64) {
 	l := j.log
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
-	if l.cuts == j.cuts { // else it was truncated since, perhaps to below end
+	if l.truncations == j.truncations { // else it was truncated since, perhaps to below end
 		if cleaned := l.cleaned.Load(); cleaned < end || cleaned > j.end { // a job can begin below the checkpoint
 			l.cleaned.Store(end)
 		}
@@ -55,7 +55,7 @@ func (j *cleanJob) done(end int64) {
 func (l *Log) cleanable(now time.Time) (cleanJob, error) {
 	j := cleanJob{log: l}
 	l.dir.ckptMu.Lock()
-	j.from, j.cuts, j.end, j.state = l.cleaned.Load(), l.cuts, l.LogEndOffset(), l.Compaction()
+	j.from, j.truncations, j.end, j.state = l.cleaned.Load(), l.truncations, l.LogEndOffset(), l.Compaction()
 	l.dir.ckptMu.Unlock()
 	if j.state != nil && j.from <= j.end {
 		j.from = min(j.from, j.state.Clean) // the checkpoint may be that of a clean without the rules

@@ -101,8 +101,8 @@ type uncleanable struct {
 	bytes int64
 	// removable is that of the job. The log is tried again before retry when more can go, because that may be what makes room.
 	removable int64
-	// room is that of the job, too. The log is tried again before retry when the cleaner has a quarter more.
-	room int64
+	// freeBytes is copied from the job, too. The log is tried again before retry if the cleaner has a quarter more space.
+	freeBytes int64
 }
 
 // retryNoSpace is when a log is tried again whose clean found no space on the volume. Offset commits may be waiting for the clean
@@ -396,12 +396,12 @@ func (c *cleaner) examine(l *Log, now time.Time) (job cleanJob, reserved bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	u := c.uncleanable[l]
-	job.room = l.cleanerRoom()
+	job.freeBytes = l.cleanerFreeBytes()
 	switch waits := now.Before(u.retry); {
-	case err == nil && (!waits || job.removable > u.removable || job.room/5 > u.room/4):
+	case err == nil && (!waits || job.removable > u.removable || job.freeBytes/5 > u.freeBytes/4):
 		return job, true
 	case err != nil:
-		c.fail(&cleanJob{log: l, room: job.room}, err, now)
+		c.fail(&cleanJob{log: l, freeBytes: job.freeBytes}, err, now)
 	}
 	delete(c.busy, l.tp)
 	return cleanJob{}, false
@@ -461,13 +461,13 @@ func (c *cleaner) release(l *Log, work *compaction, err error, now time.Time, to
 func (c *cleaner) fail(job *cleanJob, err error, now time.Time) {
 	var corrupt *CorruptError
 	var storage *storageError
-	l, u := job.log, uncleanable{bytes: job.dirtyBytes, removable: job.removable, room: job.room}
+	l, u := job.log, uncleanable{bytes: job.dirtyBytes, removable: job.removable, freeBytes: job.freeBytes}
 	switch {
 	case l.removed.Load(), errors.Is(err, errSuperseded), errors.Is(err, errGone), errors.Is(err, context.Canceled):
 		return // no harm done
 	case errors.As(err, &storage):
 		return // told when it went offline
-	case vfs.NoSpace(err), errors.Is(err, errNoRoom), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
+	case vfs.NoSpace(err), errors.Is(err, errDiskTooFull), vfs.TooManyOpen(err), errors.Is(err, errNoMemory):
 		if u.retry = now.Add(retryNoSpace); l.cfg.Load().Internal {
 			u.retry = now.Add(retryInternalNoSpace)
 		}

@@ -16,7 +16,7 @@ const flushesAtOnce = 32
 // first, what is left is not flushed and the marker is not written: the next start recovers. A log that is just being
 // made or deleted is waited for beyond that, on a disk that hangs for as long as it does.
 func (m *Manager) Close(ctx context.Context) error {
-	if !m.refuseLogs() {
+	if !m.stopLogChanges() {
 		return nil
 	}
 	m.cleaner.stop()
@@ -49,8 +49,9 @@ func (m *Manager) Close(ctx context.Context) error {
 	return err
 }
 
-// refuseLogs has no log be made or deleted any more. It waits for those that are, and tells whether it was the first to ask.
-func (m *Manager) refuseLogs() (first bool) {
+// stopLogChanges rejects all further creations and deletions of logs, and waits for those in progress. It reports whether
+// this was the first call.
+func (m *Manager) stopLogChanges() (first bool) {
 	m.mu.Lock()
 	first = !m.closed
 	m.closed = true
@@ -111,15 +112,15 @@ func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
 }
 
 // neverUsed says that the log was made since the start and that nothing of it is durable or has to be: it holds no
-// record. Thousands of these must not hold up the end. Under hk and mu.
+// record. Thousands of these must not hold up the end. Under housekeepingMu and mu.
 func (l *Log) neverUsed() bool {
 	return !l.touched && !l.active.padded && l.parentUnsynced && l.tail.end == 0 && l.tail.size == 0 && len(*l.segs.Load()) == 1 && l.spare == nil
 }
 
 // close flushes a log and leaves on disk all that a clean start needs. Appends fail from here on.
 func (l *Log) close() error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	l.mu.Lock()
 	l.closed = true
 	if l.neverUsed() && !l.besideStray.Load() {
@@ -146,7 +147,7 @@ func (l *Log) close() error {
 	if err := l.trimActive(); err != nil {
 		return l.dir.fail(err)
 	}
-	if touched || l.active.remade.Load() { // else the files are as they should be
+	if touched || l.active.rebuilt.Load() { // else the files are as they should be
 		if err := l.active.writeIndexes(true); err != nil {
 			return l.dir.fail(err)
 		}
@@ -162,7 +163,7 @@ func (l *Log) close() error {
 }
 
 // trimActive cuts the active segment's file to what was appended, durably: a clean start takes its length for that. Under
-// hk, of a log that is closed.
+// housekeepingMu, of a log that is closed.
 func (l *Log) trimActive() error {
 	if !l.active.padded {
 		return nil

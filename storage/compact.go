@@ -115,7 +115,7 @@ func (c *compaction) run() error {
 // the recovery point, recovery takes a gap for a loss.
 func (c *compaction) makeDurable() error {
 	l := c.l
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	sealed, err := l.writeBackRolled()
 	if err = cmp.Or(c.current(), err); err == nil && l.decidedBelow() < c.job.upTo {
 		err = errSuperseded
@@ -125,7 +125,7 @@ func (c *compaction) makeDurable() error {
 		// has its indexes to be written, and that must not happen after it was replaced.
 		err = l.flushBelow(sealed, false)
 	}
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -150,15 +150,15 @@ func (l *Log) alive() error {
 }
 
 // current is errSuperseded if the clean rests on what is no longer so. What a truncation removed is in the map of keys, and what
-// came in its place is not: older records would go for newer ones that the log does not have. Under hk.
-func (c *compaction) current() error { return c.l.unchangedSince(c.job.cuts) }
+// came in its place is not: older records would go for newer ones that the log does not have. Under housekeepingMu.
+func (c *compaction) current() error { return c.l.unchangedSince(c.job.truncations) }
 
-// unchangedSince is errSuperseded unless the log is still compacted, and Log.cuts has the given value. Under hk.
-func (l *Log) unchangedSince(cuts int64) error {
+// unchangedSince is errSuperseded unless the log is still compacted, and Log.truncations has the given value. Under housekeepingMu.
+func (l *Log) unchangedSince(truncations int64) error {
 	if err := l.alive(); err != nil {
 		return err
 	}
-	if l.cutCount() != cuts || !l.cfg.Load().Compact {
+	if l.truncationCount() != truncations || !l.cfg.Load().Compact {
 		return errSuperseded
 	}
 	return nil

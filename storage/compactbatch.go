@@ -208,7 +208,7 @@ func (f *batchFilter) stays(rec hashedRecord, fate batchFate) bool {
 // appendRebuilt appends b with only the records that stay. Timestamps stay; their deltas count from the delete horizon if
 // there is one, else from the first record.
 func (f *batchFilter) appendRebuilt(dst []byte, b protocol.Batch, records *payload, base int64, horizon bool) ([]byte, error) {
-	plain, err := records.room(len(records.plain) + binary.MaxVarintLen64*int(b.Count())) // timestamp deltas may grow
+	plain, err := records.buffer(len(records.plain) + binary.MaxVarintLen64*int(b.Count())) // timestamp deltas may grow
 	if err != nil {
 		return dst, err
 	}

@@ -13,7 +13,7 @@ import (
 // snapshots, may meet such a batch. The two functions here keep that true.
 
 // closeSnapshotTxns ends the open transactions in the snapshot at the base of a segment, before that segment's flags are cleared. The
-// same clean has cleared or removed the batches that opened those transactions. Under hk.
+// same clean has cleared or removed the batches that opened those transactions. Under housekeepingMu.
 func (l *Log) closeSnapshotTxns(base int64) error {
 	name, ps := path.Join(l.path, fileName(base, snapshotSuffix)), newProducers()
 	data, err := readFile(l.fs, name, 1<<31)

@@ -27,8 +27,8 @@ func (c *compaction) prepare() error {
 	if c.job.searches {
 		return c.searchForeignGaps()
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := c.current(); err != nil {
 		return err
 	}

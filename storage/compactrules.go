@@ -48,7 +48,7 @@ func (l *Log) lowestClean() int64 {
 // releaseRemovals is rule C1: it raises the removal offset, and starts delete.retention.ms for the tombstones and markers below that offset.
 func (l *Log) releaseRemovals(now time.Time) error {
 	l.dir.ckptMu.Lock()
-	cuts, state := l.cuts, l.Compaction()
+	truncations, state := l.truncations, l.Compaction()
 	l.dir.ckptMu.Unlock()
 	if state == nil {
 		return nil
@@ -57,9 +57,9 @@ func (l *Log) releaseRemovals(now time.Time) error {
 	if state.Held(lowestClean).Removal <= l.notes.Load().releasedBelow() {
 		return nil
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
-	if err := l.unchangedSince(cuts); err != nil {
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
+	if err := l.unchangedSince(truncations); err != nil {
 		return err
 	}
 	next, notes := l.Compaction().Held(lowestClean), *l.notes.Load()
@@ -91,7 +91,7 @@ func (c *compaction) endRules(waiting []waitingRun) error {
 	if c.job.state == nil {
 		return nil
 	}
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	err := c.current()
 	if err == nil {
 		state, notes := l.Compaction(), l.notes.Load().withWaiting(waiting, end)
@@ -100,7 +100,7 @@ func (c *compaction) endRules(waiting []waitingRun) error {
 		}
 		err = l.storeCompaction(state.AfterClean(end), notes)
 	}
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func (c *compaction) endRules(waiting []waitingRun) error {
 }
 
 func (c *compaction) changeState(rule func(agreed.State) agreed.State) error {
-	c.l.hk.Lock()
-	defer c.l.hk.Unlock()
+	c.l.housekeepingMu.Lock()
+	defer c.l.housekeepingMu.Unlock()
 	if err := c.current(); err != nil {
 		return err
 	}

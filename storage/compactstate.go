@@ -77,8 +77,8 @@ func (l *Log) SetCompactionRules(enabled bool) error {
 	if enabled == (l.Compaction() != nil) {
 		return nil
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (l *Log) SetCompactionRules(enabled bool) error {
 	}
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
-	l.cuts++ // a clean that began under the other rules must not continue
+	l.truncations++ // a clean that began under the other rules must not continue
 	l.notes.Store(&cleanerNotes{})
 	if l.gapsSearched.Store(false); enabled {
 		l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
@@ -106,15 +106,15 @@ func (l *Log) ChangeCompaction(rule func(agreed.State) agreed.State) error {
 	if s := l.Compaction(); s == nil || rule(*s) == *s {
 		return nil
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
 	return l.changeCompaction(rule)
 }
 
-// changeCompaction is ChangeCompaction under hk.
+// changeCompaction is ChangeCompaction under housekeepingMu.
 func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
 	old := l.Compaction()
 	if old == nil {
@@ -131,7 +131,7 @@ func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
 	return l.storeCompaction(next, notes)
 }
 
-// storeCompaction replaces the state and the notes. Under hk.
+// storeCompaction replaces the state and the notes. Under housekeepingMu.
 func (l *Log) storeCompaction(next agreed.State, notes cleanerNotes) error {
 	if l.hasCompactionFile || next != (agreed.State{Foreign: next.Foreign}) { // without a file, all gaps count as foreign anyway
 		l.hasCompactionFile = true // also after an error, which may follow the rename
@@ -145,7 +145,7 @@ func (l *Log) storeCompaction(next agreed.State, notes cleanerNotes) error {
 }
 
 // relaxCompaction applies a rule after records were removed. Without room for the file the old state stays, which is only stricter.
-// Under hk.
+// Under housekeepingMu.
 func (l *Log) relaxCompaction(rule func(agreed.State) agreed.State) error {
 	if err := l.changeCompaction(rule); err != nil && l.Err() != nil {
 		return err
@@ -187,7 +187,7 @@ func (l *Log) distrustOutdatedCompaction() error {
 	})
 }
 
-// copyCompaction gives the copy of a log that moves to another directory the state of the log. Under hk.
+// copyCompaction gives the copy of a log that moves to another directory the state of the log. Under housekeepingMu.
 func (mv *Move) copyCompaction() error {
 	l, n := mv.log, mv.made
 	name := path.Join(n.path, compactionFile)

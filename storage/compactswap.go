@@ -73,10 +73,10 @@ func (w *replacement) writeOut() error {
 	if err := w.c.step(len(w.buf)); err != nil {
 		return err
 	}
-	if l := w.c.l; !l.cleanerHasRoom(len(w.buf)) {
+	if l := w.c.l; !l.cleanerHasSpace(len(w.buf)) {
 		// The last measurement may include segments that were replaced since, or the output of a clean that has failed.
-		if l.dir.space.check(); !l.cleanerHasRoom(len(w.buf)) {
-			return errNoRoom
+		if l.dir.space.check(); !l.cleanerHasSpace(len(w.buf)) {
+			return errDiskTooFull
 		}
 	}
 	if err := writeFull(w.files[len(w.files)-1], w.buf, w.last().size.Load()-int64(len(w.buf))); err != nil {
@@ -145,18 +145,18 @@ func (w *replacement) discard() {
 // lists transactions without records.
 func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 	l := c.l
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := c.current(); err != nil {
 		return err
 	}
-	// Under hk segments can only be added behind the last.
+	// Under housekeepingMu segments can only be added behind the last.
 	at := floorSegment(*l.segs.Load(), old[0].base)
 	if segs := *l.segs.Load(); at < 0 || at+len(old) >= len(segs) || !slices.Equal(segs[at:at+len(old)], old) {
 		return errSuperseded
 	}
 	for i, o := range old {
-		// Readers that have an old segment must not read these from the new segment's files. errGone does not happen under hk.
+		// Readers that have an old segment must not read these from the new segment's files. errGone does not happen under housekeepingMu.
 		if _, err := l.abortedIn(*l.segs.Load(), at+i); err != nil {
 			return err
 		}
@@ -215,7 +215,7 @@ func (c *compaction) swap(old, cleaned []*segment, at int) error {
 		return err
 	}
 	for _, s := range cleaned {
-		s.durable.Store(!s.remade.Load())
+		s.durable.Store(!s.rebuilt.Load())
 		s.touch()
 	}
 	return nil

@@ -47,8 +47,8 @@ type copiedState struct {
 	cleanerHeldMs atomic.Int64
 }
 
-// cleanerPatience is how long the cleaner waits for a copy that does not advance.
-const cleanerPatience = time.Hour
+// cleanerCopyTimeout is how long the cleaner waits for a copy that does not advance.
+const cleanerCopyTimeout = time.Hour
 
 // SetCopied tells the log how far the bucket has it.
 func (l *Log) SetCopied(c Copied) {
@@ -72,7 +72,7 @@ func (l *Log) cleanableForCopy(now time.Time, wanted int64) int64 {
 		return wanted
 	}
 	c.cleanerHeldMs.CompareAndSwap(0, now.UnixMilli())
-	if l.Full() != nil || now.UnixMilli()-c.cleanerHeldMs.Load() >= cleanerPatience.Milliseconds() {
+	if l.Full() != nil || now.UnixMilli()-c.cleanerHeldMs.Load() >= cleanerCopyTimeout.Milliseconds() {
 		return wanted
 	}
 	return c.End
@@ -274,8 +274,8 @@ func (s *Slice) EachAborted(f func(t AbortedTxn, marker int64)) error {
 // ProducersAtStart returns the state of the producers at the log start, which must be start, in the form of a snapshot file. The
 // batches of these producers may be only in the bucket, so a follower that begins at start cannot learn the state from the log.
 func (l *Log) ProducersAtStart(start int64) ([]byte, error) {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return nil, err
 	}
@@ -291,8 +291,8 @@ func (l *Log) ProducersAtStart(start int64) ([]byte, error) {
 
 // SetProducers durably gives a log that was just emptied the result of ProducersAtStart.
 func (l *Log) SetProducers(snapshot []byte) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -302,8 +302,8 @@ func (l *Log) SetProducers(snapshot []byte) error {
 // ReplayProducers is SetProducers for the last batches before an offset. The header of a batch is enough, except for a marker. It does
 // nothing unless the log is empty and starts at that offset.
 func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil || l.start.Load() != end || l.LogEndOffset() != end {
 		return err
 	}
@@ -329,13 +329,13 @@ func (l *Log) NeedsProducers(start int64) bool {
 	if l.Size() > 0 || l.LogEndOffset() != start || len(l.ActiveProducers()) > 0 {
 		return false
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	_, err := l.fs.Stat(path.Join(l.path, fileName(start, snapshotSuffix)))
 	return errors.Is(err, fs.ErrNotExist) && len(l.snapshots) == 0
 }
 
-// setProducers is SetProducers under hk.
+// setProducers is SetProducers under housekeepingMu.
 func (l *Log) setProducers(snapshot []byte) error {
 	end := l.LogEndOffset()
 	name := path.Join(l.path, fileName(end, snapshotSuffix))

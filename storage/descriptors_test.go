@@ -84,9 +84,9 @@ func TestFewDescriptors(t *testing.T) {
 				t.Fatal(err)
 			}
 			if i%3 == 0 {
-				l.hk.Lock()
+				l.housekeepingMu.Lock()
 				_, err := l.forceRoll(l.LogEndOffset(), time.Now())
-				l.hk.Unlock()
+				l.housekeepingMu.Unlock()
 				if err != nil {
 					t.Fatal(err)
 				}

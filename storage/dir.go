@@ -287,8 +287,8 @@ func (d *logDir) lower(l *Log, off int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
 	l.start.Store(min(l.start.Load(), off))
 	l.cleaned.Store(min(l.cleaned.Load(), off))
-	l.cuts++
-	l.lowestCut = min(l.lowestCut, off)
+	l.truncations++
+	l.lowestTruncation = min(l.lowestTruncation, off)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (d *logDir) syncNames() error {
 	return nil
 }
 
-// syncLogsBesideStrays is the duty that makes the names and topic ids of such logs durable; see Log.besideStray.
+// syncLogsBesideStrays is the periodic task that makes the names and topic ids of such logs durable; see Log.besideStray.
 func (m *Manager) syncLogsBesideStrays(d *logDir, _ time.Time) {
 	if !d.hasLogsBesideStrays.Swap(false) {
 		return
@@ -72,8 +72,8 @@ func (m *Manager) syncLogsBesideStrays(d *logDir, _ time.Time) {
 		}
 	})
 	err := parallel(flushesAtOnce, logs, func(l *Log) (err error) {
-		l.hk.Lock()
-		defer l.hk.Unlock()
+		l.housekeepingMu.Lock()
+		defer l.housekeepingMu.Unlock()
 		if !l.stopped.Load() && l.inService() == nil {
 			err = l.flushBelow(0, false)
 			l.besideStray.Store(err != nil)

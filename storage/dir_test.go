@@ -457,9 +457,9 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 	if _, err := l.AppendAsLeader(guardBatch(10, protocol.BatchParams{}), AppendOptions{LeaderEpoch: 3, Version: 9}); err != nil {
 		t.Fatal(err)
 	}
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	_, err = l.forceRoll(l.LogEndOffset(), time.Now()) // so that there is a segment below the log start
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -470,9 +470,9 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 	if err := m.DeleteLog(l.TopicPartition()); err != nil {
 		t.Fatal(err)
 	}
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	err = errors.Join(l.writeEpochs(), l.flush(true))
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,18 @@
 // Package storage keeps partitions on disk, in Apache Kafka's own file format. Kafka's
 // DumpLogSegments reads the files, and operators can treat the directories as they treat Kafka's.
 //
-// A Manager owns the log directories (log.dirs) and one Log per partition replica in them. Upper
-// layers append batches to a Log and read byte ranges from it. They also tell it the high
-// watermark: which offsets are committed.
+// A [Manager] owns the log directories (log.dirs), and one [Log] for each partition replica in them.
+// Higher layers append batches to a Log, read byte ranges from it, and tell it the high watermark.
+//
+// The comments of this package use these terms:
+//
+//   - Data is durable when it has been synced, so that it survives a power cut.
+//   - A segment is sealed when it has been rolled, and gets no more appends.
+//   - Housekeeping is the work on a log that an append does not wait for, such as writing indexes,
+//     syncing, and sealing segments.
+//   - A stray log, or stray, is a directory with the suffix -stray. It has a whole log or a log's
+//     tail that the broker has set aside instead of deleting it.
+//   - A [Slice] is a byte range of a segment file that a read has returned.
 //
 // # Source files
 //
@@ -20,7 +29,7 @@
 //	removing records   retention.go age.go truncate*.go startover.go; copied.go keeps what the bucket lacks
 //	compaction         cleaner.go and cleanable.go choose a log, and compact*.go clean it; removals.go
 //	loading, recovery  recover*.go replay.go interrupted.go damage.go digest.go unmounted.go loadprogress.go
-//	moves              move*.go take a log to another directory, and startup_moves.go settles a move after a crash
+//	moves              move*.go take a log to another directory, and startup_moves.go resolves a move after a crash
 //	foreign records    draft*.go for a restore, import.go for a directory of Apache Kafka
 //
 // # On disk
@@ -31,7 +40,7 @@
 //	  gregor.stamp                              the last broker epoch and controller write that the
 //	                                            directory has seen (stamp.go)
 //	  gregor.processes                          ids of the last processes that used the directory,
-//	                                            so that a start knows them to be dead (process.go)
+//	                                            so that the broker knows them to be dead (process.go)
 //	  .reserve                                  space that is released when the disk is full
 //	                                            (space_file.go)
 //	  .kafka_cleanshutdown                      {"version":0,"brokerEpoch":7,"directories":[<ids>]}
@@ -67,8 +76,8 @@
 //	  orders-3.18f0...-stray/                   records that were set aside (dir_stray.go)
 //	  orders-2.5c1d...-future/                  copy of a log moving here from another directory
 //
-// A .log is a sequence of record batches v2 as protocol describes them. These are the bytes that
-// the producer sent, except for base offset and leader epoch:
+// A .log file is a sequence of record batches of version 2, as package protocol describes them. Each
+// batch has the bytes that the producer sent, except for the base offset and the leader epoch:
 //
 //	position 0             4242                    8000           size
 //	| batch 0..9          | batch 10..24          | batch 25..25  |
@@ -76,132 +85,154 @@
 //	  |                     '- .index entry (24, 4242): the batch at 4242 ends with offset 24
 //	  '- first batch: no entry, a search begins here
 //
-// The .index has entries of 8 bytes: last offset of a batch, relative to the segment's base, int32;
-// position of that batch, int32. There is one for the first batch after each index.interval.bytes.
-// The .timeindex has entries of 12 bytes: the greatest timestamp of the segment so far, int64; the
-// relative last offset of the batch that has it, int32. An entry is added together with one in the
-// .index, if it is greater than the last, with each snapshot, and when the segment is sealed. Both
-// indexes are searched in their files, and each entry is compared with the .log (seek.go). The .txnindex
-// has entries of 34 bytes (txnindex.go), the .snapshot has a checksum and entries of 50 bytes
-// (snapshot.go). The checkpoints are text: a version (0), the number of entries, an entry per line.
+// The other files have these formats:
 //
-// A log's other files can be rebuilt from the .log files, with three exceptions. Only the oldest
-// segment's .snapshot knows the producers of deleted segments. Without gregor.compaction, followers
-// that meet one of the log's gaps may have to copy the log again. Without gregor.offsets, a log
-// that is moved by hand, or a stray that is put back, serves its deleted records.
+//   - An entry of the .index has 8 bytes: the last offset of a batch relative to the segment's base
+//     offset (int32), and the position of that batch (int32). The first batch after each
+//     index.interval.bytes gets an entry.
+//   - An entry of the .timeindex has 12 bytes: the greatest timestamp of the segment so far (int64), and
+//     the relative last offset of the batch with that timestamp (int32). If the timestamp has grown, an
+//     entry is added with each entry of the .index, with each snapshot, and when the segment is sealed.
+//   - An entry of the .txnindex has 34 bytes (txnindex.go).
+//   - A .snapshot has a checksum, and entries of 50 bytes (snapshot.go).
+//   - A checkpoint is a text file with a version (0), the number of entries, and one entry on each line.
 //
-// # A segment's life
+// A lookup searches the .index or the .timeindex in its file, and verifies the entry against the .log
+// (seek.go).
 //
-// The active segment is the last one. Appends go to its end with one positional write each.
-// Housekeeping writes the new index entries, and now and then syncs the segment and writes a producer
-// snapshot. When the segment is full, its successor takes over. That file was made beforehand,
-// under a provisional name (<n>.next), so that the roll itself touches no directory. Housekeeping
-// then gives the file its name, writes the old segment's indexes, syncs the old segment, writes and
-// syncs the producer snapshot at the new base, and moves the recovery point. From then on the old
-// segment may be closed and opened again as the cache of open files has room.
+// All other files of a log can be rebuilt from its .log files, with three exceptions:
 //
-// With preallocate the file is as long as a segment may become from the start, its blocks reserved,
-// unless the volume has no room for a whole segment. The unused part is cut off when the segment is
-// sealed, or the log closed.
+//   - Only the .snapshot of the oldest segment has the producers of deleted segments.
+//   - Without gregor.compaction, a follower that reaches an offset gap may have to copy the log again.
+//   - Without gregor.offsets, a log that an operator has moved, or a stray log that an operator has put
+//     back, serves its deleted records.
 //
-// Retention, truncation and compaction take segments out of service by renaming (.deleted) or
-// replacing them (.cleaned while it is written, .swap when it is complete; compact.go says what
-// stays, compactswap.go in which steps). Slices in flight keep their file. It is closed when the
-// last slice is released, and is never cut below the end of a slice (truncate.go copies instead).
+// # The life cycle of a segment
 //
-// A log file may have a second name outside of the log directory (a hard link). Before it is cut or
-// appended to, the log takes a copy of its own (hardlink.go).
+// The last segment is the active segment. Each append is one positional write at its end. Housekeeping
+// writes the new index entries, and periodically syncs the segment and writes a producer snapshot.
 //
-// # Crash cases
+// When the active segment is full, the log rolls to a file that was created in advance under a
+// provisional name (<n>.next), so that the roll itself changes no directory. Housekeeping then renames
+// that file, writes the indexes of the old segment, and syncs the old segment. It writes and syncs the
+// producer snapshot at the new base offset, and advances the recovery point. From then on, the cache of
+// open files may close the old segment and open it again as needed.
 //
-// After a clean shutdown the marker is present. It is removed, durably, before anything else is
-// written. The logs are then trusted: only the epoch file, the latest snapshot, and of the active
-// segment its transaction index and its batches from the last index entry on, are read. A log that
-// does not end at a snapshot, or whose indexes go further, was not closed by a shutdown, and is
-// recovered (loadClean). Without the marker every log is recovered: all batches from the last
-// snapshot on are read and checked (recover_start.go). Two rules make that safe: a snapshot gets its
-// name only when the records, index entries and leader epochs below it are durable, and it is removed
-// durably before any of these change. Recovery handles these cases:
+// With the setting preallocate, a new segment file has the full segment size and its blocks are reserved,
+// unless the volume has no space for a whole segment. The file is truncated to its content when the
+// segment is sealed or the log is closed.
 //
-//   - A write was torn, or reached the disk in part or out of order: the log is cut at the first
-//     batch whose length, offsets or CRC are wrong. All earlier batches stay, even if they were
-//     never synced. What a crash does not explain goes to a stray (loadState.needsStray).
-//   - Index entries above the snapshot are torn: they are dropped. If the remaining entries do not
-//     lead to a batch that ends at the snapshot, recovery begins earlier.
-//   - A segment was preallocated and not filled: zeros follow its last batch, and nothing was lost.
-//   - A segment lost its end, but its successor is there: the successor does not begin where the
-//     log ends, so it is removed with all later segments. Gaps below the recovery point come from
-//     compaction and are fine. So code that replaces segments must first make the recovery point
-//     durable. If the recovery point is lost, or the log was moved to a disk without it, the
-//     cleaner's checkpoint and the snapshot at any later segment's base vouch for the gaps.
-//   - The directory was emptied, or has an old copy of the log: it ends before the high watermark,
-//     or not where it did at the clean shutdown. The broker then does not claim to have all its
-//     records (Manager.PreviousBrokerEpoch).
-//   - A roll was not finished: .next holds batches. It is named after its first batch. That name
-//     would be wrong after a gap in the offsets, which replicated batches may have. So an append
-//     after a gap waits for the name. The name .next is durable before the file is used, so that no
-//     segment survives its predecessor.
-//   - A segment was flushed and rolled at just that offset, but the roll not flushed: its indexes
-//     may be torn although it lies below the recovery point. Then the snapshot at that offset is
-//     missing, or the segment's files go beyond that offset, and the segment is recovered as well.
-//   - A truncation was cut short: segments are removed from the newest to the oldest, each durably,
-//     so that a prefix is left. The recovery point is lowered durably first, or records appended
-//     after a truncation would count as flushed. Committed records are durable in a -stray
-//     directory before they leave the log (truncatecopy.go). A truncation below the log start
-//     lowers that first too, so deleted records of the prefix are readable until it is repeated.
-//   - Retention was cut short: segments are removed from the oldest on. The snapshot of the first
-//     one that stays is made durable first. The log start may be older after a power cut than it
-//     was (its checkpoint is written once a minute); then records that were deleted are there again.
-//   - The log start was checkpointed, and records below it were lost: the log is left empty at that
-//     start, with the leader epoch that its last record had (startnotes.go).
-//   - The log was emptied to start at another offset: snapshots are removed durably before the new
-//     segment is created, or the new log would have the old one's producers.
-//   - A replacement was cut short: .cleaned is removed, with each .swap that follows it. Any other
-//     .swap is put in the place of the segments that it covers. It does not cover a segment if all
-//     records that were kept lie before that segment. Such a segment comes back unchanged, and is
-//     cleaned again.
-//   - A log is behind a link to a disk that is not mounted: its checkpoint entries stay, and it is
-//     recovered at the first start that finds it (unmounted.go).
-//   - A log was being moved to another directory: its copy is started again or removed. If the copy
-//     had taken its place, both may be there, and the files moved-to and moved-from say which one
-//     counts (move.go, startup_moves.go).
-//   - An index, snapshot or checkpoint is missing or corrupt: it is rebuilt, at load if it is
-//     needed there, else when it is first used. A missing .txnindex counts as an empty one, unless
-//     the .index is missing, too. So a .log is removed before its .txnindex.
-//   - A write, fsync or rename fails, or writes less than it should: the write is undone if the
-//     disk lets us, the directory goes offline for the life of the process, every request to a log
-//     in it gets KAFKA_STORAGE_ERROR, and it gets no clean marker. Nothing is tried again: after a
-//     failed fsync Linux marks the dirty pages as clean, and a second fsync succeeds. Reads still
-//     see such pages, so recovery drops what it is going to check from the page cache.
-//   - Anything but an fsync finds no space: the directory is full, not offline (space.go). Only an
-//     operation that cannot be repeated, such as a truncation, still takes the directory offline
-//     when the reserve is used up.
+// Retention, truncation and compaction take a segment out of service by renaming it (.deleted) or by
+// replacing it. A replacement has the suffix .cleaned while it is written, and .swap when it is complete.
+// compact.go describes which records stay, and compactswap.go the steps of the replacement. A Slice that
+// is in use keeps its file open, and the file is closed when the last Slice is released. A file is never
+// truncated below the end of such a Slice: truncate.go copies the file instead.
 //
-// After an acknowledged flush (Log.Flush, flush.messages, flush.ms) everything below the recovery
-// point survives a power cut. Without a flush, as in Kafka, everything acknowledged survives the
-// end of the process, and replication guards against the rest.
+// A log file may have a hard link outside the log directory. Before the log truncates such a file or
+// appends to it, the log makes its own copy (hardlink.go).
+//
+// # Recovery after a crash
+//
+// A clean shutdown writes the marker file .kafka_cleanshutdown. The next start removes the marker durably
+// before it writes anything else, and then trusts the logs. It reads only the leader epoch checkpoint, the
+// latest snapshot, the transaction index of the active segment, and that segment's batches from the last
+// index entry on. If a log does not end at a snapshot, or its indexes reach further, the shutdown did not
+// close that log, and the log is recovered (loadClean).
+//
+// Without the marker, every log is recovered: all batches from the last snapshot on are read and validated
+// (recover_start.go). Two rules make it safe to begin there. A snapshot gets its final name only when the
+// records, index entries and leader epochs below it are durable. And a snapshot is removed durably before
+// any of that data changes.
+//
+// Recovery handles these cases:
+//
+//   - A write was torn, or reached the disk in part or out of order. The log is truncated at the first
+//     batch with a wrong length, wrong offsets or a wrong CRC. All earlier batches stay, even if they were
+//     never synced. If a crash does not explain the damage, the removed records go to a stray log
+//     (loadState.needsStray).
+//   - Index entries above the snapshot are torn. They are dropped. If the remaining entries do not lead to
+//     a batch that ends at the snapshot, recovery begins earlier.
+//   - A segment was preallocated and not filled. Zeros follow its last batch, and nothing was lost.
+//   - A segment has lost its end, but the next segment exists. The next segment does not begin where the
+//     log ends, so it is removed with all later segments. Offset gaps below the recovery point come from
+//     compaction, and are accepted. Therefore, code that replaces segments must first make the recovery
+//     point durable. If the recovery point is lost, or the log was moved to another disk without it, the
+//     cleaner's checkpoint and a snapshot at the base offset of any later segment prove that a gap is valid.
+//   - The directory was emptied, or has an old copy of the log. The log then ends before the high watermark,
+//     or not where it ended at the clean shutdown. The broker does not claim to have all its records
+//     (Manager.PreviousBrokerEpoch).
+//   - A roll was not finished, so the .next file has batches. Recovery names the file after its first batch.
+//     That name would be wrong after an offset gap, which replicated batches may have, so an append after a
+//     gap waits until the file has its final name. The name .next is durable before the file is used, so
+//     that a segment cannot survive a crash without the segment before it.
+//   - A segment was flushed and then rolled at the same offset, but the roll was not flushed. The segment's
+//     indexes may be torn although the segment lies below the recovery point. In that case the snapshot at
+//     that offset is missing, or the segment's files reach beyond that offset, and the segment is recovered
+//     too.
+//   - A truncation was interrupted. A truncation removes segments from the newest to the oldest, each
+//     durably, so a prefix of the log remains. It first lowers the recovery point durably, because records
+//     that are appended after the truncation would otherwise count as flushed. Committed records are durable
+//     in a stray log before they leave the log (truncatecopy.go). A truncation below the log start offset
+//     also lowers that offset first, so deleted records of the prefix are readable until the truncation is
+//     repeated.
+//   - Retention was interrupted. Retention removes segments from the oldest on, after it has made the
+//     snapshot of the first remaining segment durable. The checkpoint of the log start offset is written once
+//     a minute, so that offset may be lower after a power cut, and deleted records may then reappear.
+//   - The log start offset was checkpointed, but records below it were lost. The log is left empty at that
+//     offset, with the leader epoch of its last record (startnotes.go).
+//   - The log was emptied to start at another offset. The snapshots are removed durably before the new
+//     segment is created, because the new log would otherwise have the producers of the old log.
+//   - The replacement of segments was interrupted. A .cleaned file is removed, with each .swap file that
+//     follows it. Any other .swap file replaces the segments that it covers. It does not cover a segment if
+//     all records that were kept lie before that segment. Such a segment reappears unchanged, and is cleaned
+//     again.
+//   - A log is behind a symbolic link to a disk that is not mounted. The log's checkpoint entries stay, and
+//     the first start that finds the log recovers it (unmounted.go).
+//   - A log was being moved to another log directory. The copy is started again or removed. If the copy had
+//     already replaced the log, both may exist, and the files moved-to and moved-from say which one is valid
+//     (move.go, startup_moves.go).
+//   - An index, a snapshot or a checkpoint is missing or corrupt. It is rebuilt during the load if the load
+//     needs it, and otherwise at its first use. A missing .txnindex counts as empty, unless the .index is
+//     missing too. Therefore, a .log file is removed before its .txnindex.
+//
+// # Disk errors
+//
+// If a write, an fsync or a rename fails, or a write is short, the write is undone if the disk allows that.
+// The log directory goes offline until the process ends, every request to its logs gets KAFKA_STORAGE_ERROR,
+// and it gets no marker of a clean shutdown. Nothing is retried, because Linux marks the dirty pages as clean
+// after a failed fsync, so a second fsync succeeds. Reads still see such pages, so recovery drops the data
+// that it is going to validate from the page cache.
+//
+// If an operation other than fsync finds no space, the directory is full, but stays online (space.go). Only an
+// operation that cannot be repeated, such as a truncation, takes the directory offline when the reserve is
+// used up.
+//
+// After an acknowledged flush (Log.Flush, flush.messages, flush.ms), everything below the recovery point
+// survives a power cut. Without a flush, as in Kafka, everything that was acknowledged survives the end of
+// the process, and replication protects against other failures.
 //
 // # Goroutines and locks
 //
-// Between Start and Close the Manager has a goroutine that schedules periodic tasks, one for each
-// running task (type duty in background.go), and log.cleaner.threads that clean compacted logs
-// (cleaner.go). Everything else runs on the caller's goroutine. Appends to one log are serialised
-// by Log.mu, which is held over one positional write and never over an fsync, create or rename
-// (truncation, which is rare and excludes appends anyway, is the exception). Checking a produced
-// batch, with CRC and decompression, happens before the lock is taken. Reads take no lock over
-// file access.
+// Between Start and Close, the Manager has one goroutine that schedules the periodic tasks, one goroutine for
+// each running task (periodicTask in background.go), and log.cleaner.threads goroutines that clean compacted
+// logs (cleaner.go). Everything else runs on the caller's goroutine.
 //
-// Lock order; a lock may be taken while those left of it are held:
+// Log.mu serializes the appends to one log. It is held during one positional write, but never while a file is
+// synced, created or renamed. The exception is truncation, which is rare and excludes appends anyway. A
+// produced batch is validated, including its CRC and decompression, before the lock is taken. Reads hold no
+// lock while they access a file.
+//
+// This is the lock order. A lock may be taken while the locks to its left are held:
 //
 //	cleaner.resizing > cleaner.mu > segment.mu
-//	duty.mu > logDir.changeMu > Log.hk > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
+//	periodicTask.mu > logDir.changeMu > Log.housekeepingMu > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
-//	Log.hk > logDir.ckptMu > startNotes.mu, Manager.mu
+//	Log.housekeepingMu > logDir.ckptMu > startNotes.mu, Manager.mu
 //	innermost, holding nothing else: Manager.mu, the pacers' locks, Log.tailMu,
 //	  Log.epochMu, background.mu, segmentCache.mu, handle.mu
 //
-// Readers work on immutable lists: Log.segs is replaced as a whole, and the end of the log (tail)
-// changes in one step. A reader first opens the segment, then looks at the end of the log. A
-// truncation first publishes the new end, then looks for open readers. So one of them sees the
-// other.
+// Readers use immutable lists: Log.segs is replaced as a whole, and the end of the log (tail) changes
+// atomically. A reader first opens the segment, and then reads the end of the log. A truncation first
+// publishes the new end, and then looks for open readers. So either the reader sees the new end, or the
+// truncation sees the reader.
 package storage

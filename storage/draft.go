@@ -130,8 +130,8 @@ func (d *Draft) SetOrigin(origin int64) error {
 	if origin == 0 {
 		return nil
 	}
-	d.log.hk.Lock()
-	defer d.log.hk.Unlock()
+	d.log.housekeepingMu.Lock()
+	defer d.log.housekeepingMu.Unlock()
 	return d.log.storeCompaction(agreed.State{Origin: origin, Foreign: d.End()}, cleanerNotes{})
 }
 

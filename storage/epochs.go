@@ -153,15 +153,15 @@ func (l *Log) RecordEpochs(most int) (end int64, epochs []EpochStart) {
 
 // SetPreviousEpoch durably tells a log that was just emptied the leader epoch of the record before its start.
 func (l *Log) SetPreviousEpoch(epoch int32) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
 	return l.setPreviousEpoch(epoch)
 }
 
-// setPreviousEpoch is called under hk.
+// setPreviousEpoch is called under housekeepingMu.
 func (l *Log) setPreviousEpoch(epoch int32) error {
 	end := l.LogEndOffset()
 	if epoch < 0 || end == 0 || end != l.LogStartOffset() {
@@ -176,7 +176,8 @@ func (l *Log) setPreviousEpoch(epoch int32) error {
 	return nil
 }
 
-// removeEpochs makes a log without segments forget its epochs. It removes the file, because an empty file may find no space. Under hk.
+// removeEpochs makes a log without segments forget its epochs. It removes the file, because an empty file may find no space.
+// Under housekeepingMu.
 func (l *Log) removeEpochs() error {
 	l.epochMu.Lock()
 	l.epochs = epochCache{}

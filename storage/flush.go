@@ -48,13 +48,13 @@ func (l *Log) AwaitsSync(end int64) bool {
 // flushTo makes everything below end durable. Those who come while a flush is under way wait for it, and the first of them
 // then flushes for all.
 func (l *Log) flushTo(end int64) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if end <= l.recoveryPoint.Load() && !l.parentUnsynced {
 		return l.dir.err()
 	}
 	for {
-		if l.removed.Load() { // nothing of it is flushed any more, and whoever deletes it waits for hk
+		if l.removed.Load() { // nothing of it is flushed any more, and whoever deletes it waits for housekeepingMu
 			return clientErrorf(kerr.NotLeaderForPartition, "log %s was deleted", l.tp)
 		}
 		err := l.flush(true)
@@ -66,7 +66,7 @@ func (l *Log) flushTo(end int64) error {
 }
 
 // flush syncs the sealed segments and, if asked, the active one, then moves the recovery point. The order matters: what
-// recovery needs to know of records below the recovery point is durable before it moves. Under hk.
+// recovery needs to know of records below the recovery point is durable before it moves. Under housekeepingMu.
 func (l *Log) flush(active bool) error { return l.flushBelow(math.MaxInt64, active) }
 
 // flushBelow is flush for the segments that begin below limit.
@@ -91,16 +91,16 @@ func (l *Log) flushBelow(limit int64, active bool) error {
 		end = min(end, l.seals[0].new.base)
 	}
 	segs := *l.segs.Load()
-	if !l.indexRemade.Swap(false) {
+	if !l.indexRebuilt.Swap(false) {
 		// Earlier segments were synced for good. A log with flush.messages=1 must not walk them for each append.
 		segs = segs[max(floorSegment(segs, l.recoveryPoint.Load()-1), 0):]
 	}
 	var dirty []*segment
 	for _, s := range segs {
-		if s.remade.Load() {
-			l.indexRemade.Store(true) // until a flush finds that all are written
+		if s.rebuilt.Load() {
+			l.indexRebuilt.Store(true) // until a flush finds that all are written
 		}
-		if (s.unsynced || s.remade.Load() && s.txns.known()) && s.base < end {
+		if (s.unsynced || s.rebuilt.Load() && s.txns.known()) && s.base < end {
 			dirty = append(dirty, s)
 			s.unsynced = false
 		}
@@ -175,8 +175,8 @@ func (l *Log) syncSegment(s *segment) error {
 	return nil
 }
 
-// syncUnlocked syncs a file of the log, if the file exists, and releases hk meanwhile. With a descriptor of its own, this fsync takes no
-// error away from another flush, and a truncation sees no reader. Under hk.
+// syncUnlocked syncs a file of the log, if the file exists, and releases housekeepingMu meanwhile. With a descriptor of its
+// own, this fsync takes no error away from another flush, and a truncation sees no reader. Under housekeepingMu.
 func (l *Log) syncUnlocked(name string) error {
 	f, err := l.files.Open(name)
 	if errors.Is(err, errNotExist) {
@@ -185,16 +185,16 @@ func (l *Log) syncUnlocked(name string) error {
 	if err != nil {
 		return l.dir.failOpen(err)
 	}
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err = errors.Join(f.Sync(), f.Close()); err != nil {
 		err = l.dir.fail(err)
 	}
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	return errors.Join(err, l.inService())
 }
 
 // writeEpochs brings the leader-epoch file up to date. What an error means for the directory is the caller's to say.
-// Under hk.
+// Under housekeepingMu.
 func (l *Log) writeEpochs() error {
 	if l.removed.Load() {
 		return nil // its directory has another name

@@ -21,7 +21,7 @@ func TestSegmentsThatRollDuringAFlushStayReadable(t *testing.T) {
 			appendKeyed(t, l, []byte("key"), []byte("value"))
 		}
 	}
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	appendSegments(1)
 	var once atomic.Bool
 	renaming, rolled, flushed := make(chan struct{}), make(chan struct{}), make(chan error)
@@ -41,7 +41,7 @@ func TestSegmentsThatRollDuringAFlushStayReadable(t *testing.T) {
 		s.evict()
 	}
 	_, readErr := readCommitted(l, 3000)
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	if err != nil || readErr != nil {
 		t.Fatalf("the flush gives %v and the read %v", err, readErr)
 	}
@@ -83,10 +83,10 @@ func TestFollowerFlushesRolledSegmentsWithoutWaiting(t *testing.T) {
 		}()
 		for segment := range 3 {
 			done := <-syncing
-			if !r.l.hk.TryLock() {
+			if !r.l.housekeepingMu.TryLock() {
 				t.Fatalf("gap %d: the log is locked during the fsync of segment %d", gap, segment)
 			}
-			r.l.hk.Unlock()
+			r.l.housekeepingMu.Unlock()
 			segs := *r.l.segs.Load()
 			if r.l.RecoveryPoint() != segs[segment].base || r.l.hasSnapshot(segs[segment+1].base) {
 				t.Errorf("gap %d: during the fsync of segment %d, the recovery point is %d, or a snapshot follows", gap, segment, r.l.RecoveryPoint())
@@ -155,8 +155,8 @@ func TestCleanupHoldsNoLockWhileItSyncsABacklog(t *testing.T) {
 		r.l.SetHighWatermark(r.l.LogEndOffset())
 		unlocked := 0
 		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logSuffix) && r.l.hk.TryLock() {
-				r.l.hk.Unlock()
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logSuffix) && r.l.housekeepingMu.TryLock() {
+				r.l.housekeepingMu.Unlock()
 				unlocked++
 			}
 			return nil

@@ -55,7 +55,7 @@ func (m *Manager) syncRenames(f *freedNames) {
 	}
 }
 
-// syncFreedNames is the duty that lets the Manager forget freed names.
+// syncFreedNames is the periodic task that lets the Manager forget freed names.
 func (m *Manager) syncFreedNames(d *logDir, _ time.Time) {
 	m.mu.Lock()
 	f := d.freed

@@ -104,11 +104,11 @@ func FuzzIndex(f *testing.F) {
 			}
 		}
 		if sealed {
-			r.l.hk.Lock()
+			r.l.housekeepingMu.Lock()
 			if _, err := r.l.forceRoll(r.l.LogEndOffset(), r.now); err != nil {
 				t.Fatal(err)
 			}
-			r.l.hk.Unlock()
+			r.l.housekeepingMu.Unlock()
 			if err := r.append(); err != nil {
 				t.Fatal(err)
 			}

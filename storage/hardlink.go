@@ -16,7 +16,7 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 	if isShared, err := l.shared(s); err != nil || !isShared {
 		return false, err
 	}
-	if err := l.roomForCopy(size); err != nil {
+	if err := l.checkSpaceForCopy(size); err != nil {
 		return false, err
 	}
 	from, err := s.borrow()

@@ -145,11 +145,11 @@ func readForeignLog(files vfs.FS, dir string, tp TopicPartition, running bool) (
 	if last == nil || l.Old {
 		return l, nil
 	}
-	return l, l.settleLast(last, running)
+	return l, l.planLastSegment(last, running)
 }
 
-// settleLast decides what becomes of the last segment, to which Kafka would append.
-func (l *ForeignLog) settleLast(last *segment, running bool) error {
+// planLastSegment decides what to do with the last segment, to which Kafka would append.
+func (l *ForeignLog) planLastSegment(last *segment, running bool) error {
 	i := slices.IndexFunc(l.Files, func(f ForeignFile) bool { return f.Name == fileName(last.base, logSuffix) })
 	if running { // its end still moves
 		l.Files[i].Sealed = l.Files[i].Size > smallSegment

@@ -207,7 +207,7 @@ func (ix *index) all() (entries []byte, err error) {
 	return entries, err
 }
 
-// write brings the file up to date, and frees the memory of the older entries. Under Log.hk.
+// write brings the file up to date, and frees the memory of the older entries. Under Log.housekeepingMu.
 func (ix *index) write(sync bool) error {
 	st := ix.state()
 	if !st.loaded {

@@ -107,7 +107,7 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	if !hasMarkers && !s.txns.known() {
 		s.txns.replaceUnloaded(nil) // saves a replay
 	}
-	s.markRemade()
+	s.markRebuilt()
 	s.rebuilds.Add(1)
 	s.log.Warn().Err(cause).Str("segment", s.name(logSuffix)).Msg("rebuilt the indexes of a segment")
 	return nil
@@ -130,20 +130,20 @@ func (ix *index) replaceBelow(limit int64, entries []byte) {
 // Recovery rebuilds the indexes only from the last producer snapshot on, and a torn index file looks like the index of a shorter segment. So
 // index files that are written for older records, after a rebuild or a compaction, must appear whole or not at all.
 
-// markRemade makes the next write of the segment's indexes replace their files.
-func (s *segment) markRemade() {
-	s.remade.Store(true)
-	s.anyRemade.Store(true)
+// markRebuilt makes the next write of the segment's indexes replace their files.
+func (s *segment) markRebuilt() {
+	s.rebuilt.Store(true)
+	s.anyRebuilt.Store(true)
 }
 
 // writeRebuiltIndexes frees the memory of the indexes that readers have rebuilt, also in a log that nobody writes to.
 func (l *Log) writeRebuiltIndexes() error {
-	if !l.indexRemade.Load() {
+	if !l.indexRebuilt.Load() {
 		return nil
 	}
 	segs := *l.segs.Load()
 	for i, s := range segs {
-		if s.remade.Load() && !l.stopped.Load() {
+		if s.rebuilt.Load() && !l.stopped.Load() {
 			_, _ = l.abortedIn(segs, i) // rebuilds a lost transaction index; after an error, the other indexes stay in memory
 		}
 	}
@@ -156,10 +156,10 @@ func (s *segment) replaceIndexFiles() error {
 	if !s.txns.known() {
 		return nil
 	}
-	s.remade.Store(false)
+	s.rebuilt.Store(false)
 	for _, replace := range []func() error{s.txns.replaceFile, s.offsets.replaceFile, s.times.replaceFile} {
 		if err := replace(); err != nil {
-			s.markRemade()
+			s.markRebuilt()
 			return err
 		}
 	}

@@ -72,7 +72,7 @@ func TestDamagedIndexGivesNoWrongRecord(t *testing.T) {
 						must(t, r.append())
 						must(t, r.model.compare(r.l))
 						r.m.Tick(r.now.Add(time.Minute))
-						if s.remade.Load() {
+						if s.rebuilt.Load() {
 							t.Errorf("seed %d: the rebuilt indexes are still only in memory", seed)
 						}
 						rebuilds += s.rebuilds.Load()

@@ -175,8 +175,8 @@ func streamsBeyond(b protocol.Batch, limit int) bool {
 	return errors.Is(s.Err(), protocol.ErrTooLarge)
 }
 
-// room returns an empty buffer for n bytes, which lives until done.
-func (p *payload) room(n int) ([]byte, error) {
+// buffer returns an empty buffer for n bytes, which lives until done.
+func (p *payload) buffer(n int) ([]byte, error) {
 	if p.scratch == nil || n == 0 {
 		return make([]byte, 0, n), nil
 	}

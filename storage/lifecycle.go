@@ -16,7 +16,7 @@ import (
 func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 	l := &Log{
 		env: env{
-			fs: m.patient, files: m.files, cache: m.cache, log: m.opts.Log, now: m.opts.Now, inflater: m.inflater, stopped: &m.background.stopped,
+			fs: m.retryingFS, files: m.files, cache: m.cache, log: m.opts.Log, now: m.opts.Now, inflater: m.inflater, stopped: &m.background.stopped,
 			thresholds:         m.opts.thresholds,
 			nudge:              m.background.nudge,
 			remove:             func(name string, at time.Time) { m.removeLater(d, name, at) },
@@ -29,7 +29,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			openFilesBlockRenames: m.opts.openFilesBlockRenames,
 			producerGate:          m.opts.ProducerGate,
 		},
-		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestCut: math.MaxInt64,
+		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestTruncation: math.MaxInt64,
 	}
 	l.id.Store(&TopicID{})
 	l.cfg.Store(&cfg)
@@ -221,9 +221,9 @@ func (l *Log) adopt(id TopicID, cfg LogConfig) error {
 	switch known := l.ID(); {
 	case id == (TopicID{}), known == id:
 	case known == (TopicID{}):
-		l.hk.Lock()
+		l.housekeepingMu.Lock()
 		err := l.writeID(l.fs, id)
-		l.hk.Unlock()
+		l.housekeepingMu.Unlock()
 		if err != nil {
 			return l.dir.fail(err)
 		}
@@ -346,8 +346,8 @@ func (m *Manager) outName(l *Log, suffix string, seq int64) string {
 // shut makes the log unusable and closes its files. Whoever works in its directory has ended when it returns, and nobody
 // begins any more.
 func (l *Log) shut() {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	l.spareMu.Lock()
 	defer l.spareMu.Unlock()
 	l.mu.Lock()
@@ -355,7 +355,7 @@ func (l *Log) shut() {
 	l.shutLocked()
 }
 
-// shutLocked is shut for who has hk, spareMu and mu.
+// shutLocked is shut for who has housekeepingMu, spareMu and mu.
 func (l *Log) shutLocked() {
 	l.closed = true
 	l.closeActive()

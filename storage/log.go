@@ -56,23 +56,23 @@ type Log struct {
 	id   atomic.Pointer[TopicID]
 	cfg  atomic.Pointer[LogConfig]
 
-	// hk serialises housekeeping: flush, sealing, retention, truncation, close. It is taken before mu and may be held
-	// over fsync and rename; an append never waits for it, except for the fsync that flush.messages asks of it.
-	hk             sync.Mutex
-	recoveryPoint  atomic.Int64      // everything below is durable; written under hk
-	dirUnsynced    bool              // names in the log's directory changed since the last SyncDir. hk
-	parentUnsynced bool              // so did the log's own name. hk
-	idUnsynced     bool              // partition.metadata was written since. hk
-	snapshots      []pendingSnapshot // hk
-	lastFlush      time.Time         // hk
-	// innerSnapshots are the offsets of the snapshots that were written inside segments, ascending. hk
+	// housekeepingMu serializes housekeeping: flush, sealing, retention, truncation and close. It is taken before mu, and
+	// may be held during fsync and rename. An append never waits for it, except for the fsync that flush.messages requires.
+	housekeepingMu sync.Mutex
+	recoveryPoint  atomic.Int64      // everything below is durable; written under housekeepingMu
+	dirUnsynced    bool              // names in the log's directory changed since the last SyncDir. housekeepingMu
+	parentUnsynced bool              // so did the log's own name. housekeepingMu
+	idUnsynced     bool              // partition.metadata was written since. housekeepingMu
+	snapshots      []pendingSnapshot // housekeepingMu
+	lastFlush      time.Time         // housekeepingMu
+	// innerSnapshots are the offsets of the snapshots that were written inside segments, ascending. housekeepingMu
 	innerSnapshots []int64
 	snapshotting   atomic.Bool // snapshotActive is running
-	// mayBeCommitted is the end of a log that was loaded without a high watermark: a truncation below it keeps a copy. hk
+	// mayBeCommitted is the end of a log that was loaded without a high watermark: a truncation below it keeps a copy. housekeepingMu
 	mayBeCommitted int64
-	// hasCompactionFile says that compactionFile may exist. hk
+	// hasCompactionFile says that compactionFile may exist. housekeepingMu
 	hasCompactionFile bool
-	// saved is what the log's savedOffsetsFile has while the log is in service. hk
+	// saved is what the log's savedOffsetsFile has while the log is in service. housekeepingMu
 	saved savedOffsets
 
 	// besideStray says that the log has yet to be synced, even if it is empty. A start that found only the partition's stray could not know
@@ -120,16 +120,17 @@ type Log struct {
 	tailMu sync.RWMutex // innermost; guards tail, held for a few instructions
 	tail   tail
 
-	cleaned atomic.Int64 // where the next clean begins; -1: never cleaned. Written under logDir.ckptMu
-	cuts    int64        // how often the log was truncated or changed its compaction rules. logDir.ckptMu
-	// lowestCut is how far down it was truncated since a Move looked, math.MaxInt64 if it was not. logDir.ckptMu
-	lowestCut int64
+	cleaned     atomic.Int64 // where the next clean begins; -1: never cleaned. Written under logDir.ckptMu
+	truncations int64        // how often the log was truncated or changed its compaction rules. logDir.ckptMu
+	// lowestTruncation is the lowest offset to which the log was truncated since a Move last checked, or math.MaxInt64 if
+	// there was no truncation. Guarded by logDir.ckptMu.
+	lowestTruncation int64
 
 	gapsSearched atomic.Bool // see searchForeignGaps
-	indexRemade  atomic.Bool // a segment may have remade set
+	indexRebuilt atomic.Bool // a segment may have rebuilt set
 
-	compaction       atomic.Pointer[agreed.State] // see Compaction; written under hk
-	notes            atomic.Pointer[cleanerNotes] // never nil; written under hk
+	compaction       atomic.Pointer[agreed.State] // see Compaction; written under housekeepingMu
+	notes            atomic.Pointer[cleanerNotes] // never nil; written under housekeepingMu
 	replicas         atomic.Pointer[Replicas]
 	keepRemovalsFrom atomic.Pointer[func() int64] // see KeepRemovalsFrom
 	copied           atomic.Pointer[copiedState]  // nil unless there is a bucket
@@ -348,7 +349,7 @@ func (l *Log) usable() error {
 	return nil
 }
 
-// inService is usable for who has hk: the log is neither closed nor deleted before hk is let go.
+// inService is usable for who has housekeepingMu: the log is neither closed nor deleted before housekeepingMu is let go.
 func (l *Log) inService() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,8 +15,8 @@ func (l *Log) SetLogStartOffset(off int64) error {
 		l.startNeeds.Store(l.LogEndOffset())
 		l.FlushSoon()
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (l *Log) needsNote(start int64) bool {
 	return l.hasFilesBelow(start) && l.ID() != (TopicID{}) && !l.cfg.Load().Internal
 }
 
-// noteStart lets a log start survive the end of the process. Under hk.
+// noteStart lets a log start survive the end of the process. Under housekeepingMu.
 func (l *Log) noteStart(start int64) {
 	if l.needsNote(start) {
 		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, l.dir.startNotes.boot})
@@ -50,8 +50,8 @@ func (l *Log) noteStartAgain() {
 	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
 		return
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if l.inService() == nil {
 		l.noteStart(l.start.Load())
 	}

@@ -26,7 +26,7 @@ type Manager struct {
 
 	opts        Options
 	files       vfs.FS // as it was given, with bounds; Options.FS has more patience
-	patient     *vfs.Patient
+	retryingFS  *vfs.Patient
 	dirs        []*logDir
 	cache       *segmentCache
 	inflater    *inflater
@@ -87,8 +87,8 @@ func Open(opts Options) (*Manager, error) {
 		watched.dirs = append(watched.dirs, newDirSpace(m, opts.FS, dir))
 	}
 	m.files = vfs.Bounded(watched, opts.Dirs)
-	m.patient = vfs.NewPatient(m.files)
-	m.opts.FS = m.patient
+	m.retryingFS = vfs.NewPatient(m.files)
+	m.opts.FS = m.retryingFS
 	m.movePace = newDiskPacer()
 	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen())}
 	m.brokerEpoch.Store(opts.BrokerEpoch)
@@ -108,7 +108,7 @@ func Open(opts Options) (*Manager, error) {
 	for _, d := range m.dirs {
 		m.watchSpace(d, opts.Now())
 	}
-	m.assignDuties(opts.Now())
+	m.scheduleTasks(opts.Now())
 	m.noteMissing()
 	m.compareDigest()
 	if opts.BrokerEpoch == 0 {
@@ -148,7 +148,7 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 	}
 	m.findUnmounted(entries)
 	var fatal *fatalError
-	if err := m.settleMoves(entries); errors.As(err, &fatal) {
+	if err := m.resolveMoves(entries); errors.As(err, &fatal) {
 		return err
 	}
 	m.prepareDirs(func(d *logDir) error { return m.loadDir(d, entries[d]) })
@@ -210,7 +210,7 @@ type fatalError struct{ error }
 func (e *fatalError) Unwrap() error { return e.error }
 
 func (m *Manager) unlock() {
-	m.patient.Close()
+	m.retryingFS.Close()
 	for _, d := range m.dirs {
 		d.startNotes.close()
 		if d.lock != nil {

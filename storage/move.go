@@ -41,7 +41,7 @@ import (
 // If step 2 fails, the broker cannot know which name the disk has. The old log then continues, but only after its moved-to
 // is durably removed. So the new log loses at the next start, which knows from moved-from that the new log is only a copy.
 // If step 4 fails, the old directory is offline, and its log loses whenever the directory comes back. A log whose moved-to
-// or moved-from names a directory that cannot be read is left alone, because the log may be out of date (settleMoves).
+// or moved-from names a directory that cannot be read is left alone, because the log may be out of date (resolveMoves).
 //
 // Before recovery recovers the new log, it must know below which offset gaps are the cleaner's work. That offset is in
 // the checkpoints of the new directory before step 2.
@@ -49,7 +49,7 @@ import (
 // # What may happen to the log meanwhile
 //
 // Sealed segments do not change. A segment that compaction or truncation replaced is another segment, and is copied again.
-// A segment that retention deleted is removed from the copy. Truncation also shortens a segment in place: Log.lowestCut
+// A segment that retention deleted is removed from the copy. Truncation also shortens a segment in place: Log.lowestTruncation
 // tells how far down, and what was copied from there on is copied again. As in Kafka, the log is not cleaned while it is
 // moved: cleaning rewrites the whole log from its start, and a throttled copy would never finish.
 //
@@ -185,7 +185,7 @@ func (mv *Move) failed(err error) error {
 	switch {
 	case err == nil || !errors.As(err, &target):
 		return err
-	case vfs.NoSpace(err), errors.Is(err, errNoRoom):
+	case vfs.NoSpace(err), errors.Is(err, errDiskTooFull):
 		return fmt.Errorf("no room in %s: %w", mv.to.path, target.error)
 	}
 	return mv.to.failOpen(target.error)
@@ -211,7 +211,7 @@ func writeMark(files vfs.FS, name string, id TopicID) error {
 	return writeFileAtomic(files, name, append(data, '\n'))
 }
 
-// unmark has the old log claim no more that the new one counts, durably. Under hk.
+// unmark has the old log claim no more that the new one counts, durably. Under housekeepingMu.
 func (mv *Move) unmark() error {
 	l := mv.log
 	if gone := l.removed.Load() || l.dir.err() != nil; gone || !mv.marking {
@@ -236,9 +236,9 @@ func (mv *Move) dismiss() {
 // Abandon ends a move that was not switched and removes the copy.
 func (mv *Move) Abandon() error {
 	mv.close()
-	mv.log.hk.Lock()
+	mv.log.housekeepingMu.Lock()
 	err := mv.unmark()
-	mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Unlock()
 	mv.dismiss()
 	defer mv.leave()
 	if err != nil {
@@ -257,10 +257,10 @@ func (mv *Move) Abandon() error {
 // The old log says no more that the new one may count: the next start uses it whatever became of the new directory.
 func (mv *Move) Leave() {
 	mv.close()
-	if mv.marking { // else nobody need wait for hk
-		mv.log.hk.Lock()
+	if mv.marking { // else nobody need wait for housekeepingMu
+		mv.log.housekeepingMu.Lock()
 		_ = mv.unmark() // an error has taken the directory offline
-		mv.log.hk.Unlock()
+		mv.log.housekeepingMu.Unlock()
 	}
 	mv.dismiss()
 	mv.leave()

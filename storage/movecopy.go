@@ -49,7 +49,7 @@ type moveSample struct {
 	end   int64
 }
 
-// sample looks at the log, and drops of the copy what the log has no more. Under the log's hk: what a truncation does is
+// sample looks at the log, and drops of the copy what the log has no more. Under the log's housekeepingMu: what a truncation does is
 // then seen wholly or not at all. stale: something was dropped.
 func (mv *Move) sample() (s moveSample, stale bool, err error) {
 	l := mv.log
@@ -68,14 +68,14 @@ func (mv *Move) sample() (s moveSample, stale bool, err error) {
 	s.sizes[len(s.sizes)-1] = l.tail.size
 	l.mu.Unlock()
 	l.dir.ckptMu.Lock()
-	cut := l.lowestCut
-	l.lowestCut = math.MaxInt64
+	truncatedTo := l.lowestTruncation
+	l.lowestTruncation = math.MaxInt64
 	l.dir.ckptMu.Unlock()
-	stale, err = mv.drop(s.segs, cut)
+	stale, err = mv.drop(s.segs, truncatedTo)
 	return s, stale, err
 }
 
-// alive says whether the move can go on. Under the log's hk.
+// alive says whether the move can go on. Under the log's housekeepingMu.
 func (mv *Move) alive() error {
 	if err := mv.to.err(); err != nil {
 		return err
@@ -83,22 +83,22 @@ func (mv *Move) alive() error {
 	return mv.log.alive()
 }
 
-// drop takes out of the copy what is not of these segments, and what was copied from cut on.
-func (mv *Move) drop(segs []*segment, cut int64) (stale bool, err error) {
+// drop removes from the copy whatever does not belong to these segments, and whatever was copied from truncatedTo on.
+func (mv *Move) drop(segs []*segment, truncatedTo int64) (stale bool, err error) {
 	there := make(map[*segment]bool, len(segs))
 	for _, s := range segs {
 		there[s] = true
 	}
 	var kept []*copiedSegment
 	for i, c := range mv.copied {
-		below := cut == math.MaxInt64 || i+1 < len(mv.copied) && mv.copied[i+1].made.base <= cut
+		below := truncatedTo == math.MaxInt64 || i+1 < len(mv.copied) && mv.copied[i+1].made.base <= truncatedTo
 		if there[c.from] && below {
 			kept = append(kept, c)
 			continue
 		}
 		stale = stale || !there[c.from] && c.from.base >= segs[0].base || !below
 		if !below {
-			mv.end.Store(min(mv.end.Load(), cut))
+			mv.end.Store(min(mv.end.Load(), truncatedTo))
 		}
 		if err := mv.remove(c); err != nil {
 			return stale, err
@@ -107,7 +107,7 @@ func (mv *Move) drop(segs []*segment, cut int64) (stale bool, err error) {
 	mv.copied = kept
 	mv.announced = mv.announced && !stale
 	for off := range mv.snapshots {
-		if cut != math.MaxInt64 && off >= cut {
+		if truncatedTo != math.MaxInt64 && off >= truncatedTo {
 			if err := mv.removeFile(fileName(off, snapshotSuffix)); err != nil {
 				return stale, err
 			}
@@ -142,14 +142,14 @@ func (mv *Move) removeFile(name string) error {
 
 // pass copies what the log had when it began, and tells how much came since.
 func (mv *Move) pass(ctx context.Context) (left int64, err error) {
-	mv.log.hk.Lock()
+	mv.log.housekeepingMu.Lock()
 	s, _, err := mv.sample()
-	mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Unlock()
 	if err != nil {
 		return 0, err
 	}
 	err = mv.copyAll(s, func(n int) error { return mv.pace(ctx, n) })
-	if errors.Is(err, errGone) || mv.wasCut(err) {
+	if errors.Is(err, errGone) || mv.wasTruncated(err) {
 		return math.MaxInt64, ctx.Err() // the log is another by now
 	}
 	if err == nil {
@@ -158,23 +158,23 @@ func (mv *Move) pass(ctx context.Context) (left int64, err error) {
 	if err != nil {
 		return 0, mv.judgeShort(err)
 	}
-	mv.log.hk.Lock()
-	defer mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Lock()
+	defer mv.log.housekeepingMu.Unlock()
 	s, _, err = mv.sample()
 	return mv.missing(s), err
 }
 
-// wasCut says whether a segment is short because it was truncated.
-func (mv *Move) wasCut(err error) bool {
+// wasTruncated reports whether a segment is short because it was truncated.
+func (mv *Move) wasTruncated(err error) bool {
 	var short *shortSegment
 	if !errors.As(err, &short) {
 		return false
 	}
-	mv.log.hk.Lock()
-	defer mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Lock()
+	defer mv.log.housekeepingMu.Unlock()
 	mv.log.dir.ckptMu.Lock()
 	defer mv.log.dir.ckptMu.Unlock()
-	return mv.log.lowestCut != math.MaxInt64
+	return mv.log.lowestTruncation != math.MaxInt64
 }
 
 // missing is how many bytes the copy lacks of a sample.
@@ -270,7 +270,7 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 			return mv.source(err)
 		}
 		if mv.to.space.exhausted() {
-			return target(errNoRoom)
+			return target(errDiskTooFull)
 		}
 		if err := writeFull(c.file, mv.buf[:n], c.bytes); err != nil {
 			return target(err)
@@ -429,8 +429,8 @@ func (mv *Move) readSnapshot(off int64) ([]byte, error) {
 
 // ready makes durable what was copied, and all that Switch can be spared.
 func (mv *Move) ready() error {
-	mv.log.hk.Lock()
-	defer mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Lock()
+	defer mv.log.housekeepingMu.Unlock()
 	s, stale, err := mv.sample()
 	if err != nil || stale || len(mv.copied) == 0 {
 		return err // Switch will say that it is behind

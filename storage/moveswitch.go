@@ -31,8 +31,8 @@ func (mv *Move) Switch() (*Log, error) {
 }
 
 func (mv *Move) switchLog() error {
-	mv.log.hk.Lock()
-	defer mv.log.hk.Unlock()
+	mv.log.housekeepingMu.Lock()
+	defer mv.log.housekeepingMu.Unlock()
 	if err := mv.catchUp(); err != nil {
 		return mv.failed(err)
 	}
@@ -46,7 +46,7 @@ func (mv *Move) switchLog() error {
 	return nil
 }
 
-// catchUp copies the rest. Under hk.
+// catchUp copies the rest. Under housekeepingMu.
 func (mv *Move) catchUp() error {
 	s, stale, err := mv.sample()
 	if err != nil {
@@ -91,7 +91,7 @@ func (mv *Move) catchUp() error {
 }
 
 // handOver gives the new log what the old one knows of its active segment, and all else that is not on disk or would be
-// less than it is now: what a clean start would read. Under hk.
+// less than it is now: what a clean start would read. Under housekeepingMu.
 func (mv *Move) handOver() error {
 	l, n := mv.log, mv.made
 	l.mu.Lock()
@@ -127,7 +127,7 @@ func (mv *Move) handOver() error {
 	return nil
 }
 
-// rename is step 2 of what Move says. Under hk.
+// rename is step 2 of what Move says. Under housekeepingMu.
 func (mv *Move) rename() error {
 	n := mv.made
 	home := path.Join(mv.to.path, n.tp.String())
@@ -149,7 +149,7 @@ func (mv *Move) rename() error {
 	return nil
 }
 
-// retireOld takes the old log out of service. Under hk.
+// retireOld takes the old log out of service. Under housekeepingMu.
 func (mv *Move) retireOld() {
 	l := mv.log
 	l.spareMu.Lock()
@@ -184,7 +184,7 @@ func (mv *Move) publish() {
 // place all the same. It must be called.
 func (mv *Move) Finish() error {
 	defer mv.log.dir.changeMu.Unlock() // locked by Switch
-	err := mv.settled()
+	err := mv.removeMovedFrom()
 	if mv.log.dir.err() != nil {
 		return err // nothing may be changed there; the next start finds that it does not count
 	}
@@ -200,11 +200,12 @@ func (mv *Move) clearOld() error {
 	return nil
 }
 
-// settled has the new log say no more where it came from, durably: the old log says itself that it does not count.
-func (mv *Move) settled() error {
+// removeMovedFrom durably removes the new log's moved-from file. The old log's own moved-to file says that the old log no
+// longer counts.
+func (mv *Move) removeMovedFrom() error {
 	n := mv.made
-	n.hk.Lock()
-	defer n.hk.Unlock()
+	n.housekeepingMu.Lock()
+	defer n.housekeepingMu.Unlock()
 	if n.alive() != nil {
 		return nil
 	}

@@ -58,8 +58,8 @@ func (l *Log) snapshotAfterExpiry() error {
 
 // replaceSnapshotAtEnd writes the last snapshot again, unless records have been appended since.
 func (l *Log) replaceSnapshotAtEnd() (hasTail bool, err error) {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.alive(); err != nil {
 		return false, err
 	}

@@ -148,11 +148,11 @@ func (l *Log) sliceOf(h *handle, segs []*segment, i int, offset int64, maxBytes 
 		out.Len = int(n)
 		return out, nil
 	}
-	return seg.cut(h, out, size, int64(maxBytes), v.limit, minOneBatch)
+	return seg.limitSlice(h, out, size, int64(maxBytes), v.limit, minOneBatch)
 }
 
-// cut shortens a slice to maxBytes, at a batch boundary if the index knows one.
-func (s *segment) cut(h *handle, out Slice, firstSize, maxBytes, limit int64, minOneBatch bool) (Slice, error) {
+// limitSlice shortens a slice to maxBytes, at a batch boundary if the index knows one.
+func (s *segment) limitSlice(h *handle, out Slice, firstSize, maxBytes, limit int64, minOneBatch bool) (Slice, error) {
 	if firstSize < 0 {
 		r := newHeaderReader(h.file, limit)
 		_, size, err := r.header(out.Off)

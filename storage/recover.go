@@ -262,7 +262,7 @@ func (l *Log) recover(segs []*segment, start recoveryStart, st loadState) error 
 		}
 	}
 	l.epochs.truncateFromEnd(start.offset)
-	end, kept, whole, anyCut := start.offset, first, true, false
+	end, kept, whole, anyTruncated := start.offset, first, true, false
 	for i, s := range segs[first:] {
 		if i > 0 && s.base != end && (s.base < end || s.base > max(st.connected(), durableBelow)) {
 			break // the segment before lost its end: what follows does not connect
@@ -274,13 +274,13 @@ func (l *Log) recover(segs []*segment, start recoveryStart, st loadState) error 
 			start = recoveryStart{offset: s.base}
 		}
 		kept = first + i
-		var cut bool
+		var truncated bool
 		var err error
 		durable := st.untorn || s.base < durableBelow
-		if end, whole, cut, err = l.recoverSegment(segs[kept:], start, durable, st); err != nil {
+		if end, whole, truncated, err = l.recoverSegment(segs[kept:], start, durable, st); err != nil {
 			return err
 		}
-		anyCut = anyCut || cut
+		anyTruncated = anyTruncated || truncated
 		if !whole {
 			break
 		}
@@ -294,7 +294,7 @@ func (l *Log) recover(segs []*segment, start recoveryStart, st loadState) error 
 	l.setTail(l.active, l.active.size.Load(), end)
 	l.dirUnsynced, l.touched = true, true
 	l.recoveryPoint.Store(min(st.recoveryPoint, end))
-	if !anyCut && first == len(segs)-1 {
+	if !anyTruncated && first == len(segs)-1 {
 		// The rule: one segment was read and nothing is wrong with it. It is as durable as it was before, so there is nothing
 		// to sync, and a start after a kill costs no fsync.
 		return nil
@@ -305,7 +305,7 @@ func (l *Log) recover(segs []*segment, start recoveryStart, st loadState) error 
 // sealRecovered makes a recovered segment durable, and notes the snapshot at the base of the next segment unless that exists.
 // syncRecovered writes the snapshot, after the leader epochs.
 func (l *Log) sealRecovered(s *segment, next int64, hasSnapshot bool) error {
-	s.remade.Store(hasSnapshot) // if this recovery is cut short, the next one trusts the index files
+	s.rebuilt.Store(hasSnapshot) // if this recovery is cut short, the next one trusts the index files
 	if err := s.syncRecovered(); err != nil {
 		return err
 	}
@@ -321,7 +321,7 @@ func (l *Log) sealRecovered(s *segment, next int64, hasSnapshot bool) error {
 // recoverSegment checks every batch from a start on, indexes it, takes producers and epochs in, and cuts the file where it is
 // no longer whole. It is whole if only zeros were cut off, and any next segment begins where this one ends: it was
 // preallocated and not filled. The segment is the first of rest.
-func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool, st loadState) (end int64, whole, cut bool, err error) {
+func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool, st loadState) (end int64, whole, truncated bool, err error) {
 	s := rest[0]
 	if start.pos == 0 {
 		s.offsets.replace(nil)
@@ -367,8 +367,8 @@ func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool,
 	if err != nil && !errors.As(err, &corrupt) {
 		return 0, false, false, err
 	}
-	whole, cut = corrupt == nil, corrupt != nil
-	if cut {
+	whole, truncated = corrupt == nil, corrupt != nil
+	if truncated {
 		upTo := min(valid+protocol.BatchHeaderLen, size)
 		if st.needsStray(end) {
 			upTo = size // records may follow a block of zeros; other starts must not read all of a preallocated file
@@ -379,7 +379,7 @@ func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool,
 		}
 		if whole = used == valid && (len(rest) == 1 || rest[1].base == end); !whole {
 			l.log.Warn().Err(corrupt).Str("log", l.tp.String()).Int64("bytes_lost", size-valid).Int64("end", end).Msg("recovery cuts the log at the first batch that is not whole")
-			if err := l.dropTail(removedTail{cut: s, pos: valid, damaged: true, whole: rest[1:], from: end}, st); err != nil {
+			if err := l.dropTail(removedTail{partial: s, pos: valid, damaged: true, whole: rest[1:], from: end}, st); err != nil {
 				return 0, false, false, err
 			}
 		}
@@ -395,7 +395,7 @@ func (l *Log) recoverSegment(rest []*segment, start recoveryStart, durable bool,
 	}
 	s.finishTimes()
 	s.unsynced = true
-	return end, whole, cut, nil
+	return end, whole, truncated, nil
 }
 
 // dropTail removes the whole segments behind the place where recovery ends a log. It comes before the cut at that place, or a crash

@@ -107,7 +107,7 @@ func TestWrongOffsetAtTheEndOfASegmentDestroysNothing(t *testing.T) {
 	for field, at := range map[string]int64{"base offset": 5, "last offset delta": 24} {
 		r := committedRig(t)
 		disk, segs := r.mem.KillClone(), *r.l.segs.Load()
-		pos, want, err := r.l.cutPoint(segs[1], segs[2].base-1)
+		pos, want, err := r.l.truncationPoint(segs[1], segs[2].base-1)
 		must(t, err)
 		f, err := disk.Open(segs[1].name(logSuffix))
 		must(t, err)

@@ -122,7 +122,7 @@ func (l *Log) rebuildTxns(segs []*segment, i int) error {
 		return err
 	}
 	s.txns.replaceUnloaded(entries)
-	s.markRemade()
+	s.markRebuilt()
 	return nil
 }
 

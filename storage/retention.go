@@ -11,14 +11,14 @@ import (
 // cleanup policy says delete. Nothing at or above the high watermark goes. It returns how many went.
 func (l *Log) applyRetention(now time.Time) (deleted int, err error) {
 	for examined := (*segment)(nil); ; {
-		n, doubt, err := l.deleteExpired(now)
+		n, unverified, err := l.deleteExpired(now)
 		deleted += n
-		if err != nil || doubt == nil || doubt == examined {
+		if err != nil || unverified == nil || unverified == examined {
 			return deleted, err
 		}
-		examined = doubt
+		examined = unverified
 		// No append, flush or roll waits for this.
-		err = l.examine(doubt, now.UnixMilli()-l.cfg.Load().RetentionMs)
+		err = l.examine(unverified, now.UnixMilli()-l.cfg.Load().RetentionMs)
 		var corrupt *CorruptError
 		if errors.As(err, &corrupt) {
 			l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("a segment that cannot be read stays for retention.ms after its last record came")
@@ -32,18 +32,18 @@ func (l *Log) applyRetention(now time.Time) (deleted int, err error) {
 
 // deleteExpired is applyRetention as far as is known how old the segments are. It ends before a doubtful one, and returns
 // that.
-func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+func (l *Log) deleteExpired(now time.Time) (n int, unverified *segment, err error) {
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	due, err := l.findExpired(now)
 	if err == nil && due.n > 0 && due.to > l.recoveryPoint.Load() {
-		// deleteOldest would sync these segments without releasing hk. The log may change while hk is released.
+		// deleteOldest would sync these segments without releasing housekeepingMu. The log may change while housekeepingMu is released.
 		if _, err = l.writeBackRolled(); err == nil {
 			due, err = l.findExpired(now)
 		}
 	}
 	if n = due.n; err != nil || n == 0 {
-		return 0, due.doubt, err
+		return 0, due.unverified, err
 	}
 	if !due.locally && due.to > l.start.Load() {
 		l.expiredTo.Store(due.to)
@@ -64,20 +64,20 @@ func (l *Log) deleteExpired(now time.Time) (n int, doubt *segment, err error) {
 	if n > 0 {
 		l.log.Info().Str("log", l.tp.String()).Int("segments", n).Str("reason", due.reason).Int64("log_start", l.start.Load()).Msg("deleted old segments")
 	}
-	return n, due.doubt, nil
+	return n, due.unverified, nil
 }
 
 // expiry says that the oldest n segments, which end at the offset to, have to go.
 type expiry struct {
-	n      int
-	to     int64
-	reason string
-	doubt  *segment // see expired
+	n          int
+	to         int64
+	reason     string
+	unverified *segment // see expired
 	// active says that the active segment is one of them, and locally that the log is tiered.
 	active, locally bool
 }
 
-// findExpired judges the segments. The result holds as long as the caller keeps hk.
+// findExpired judges the segments. The result holds as long as the caller keeps housekeepingMu.
 func (l *Log) findExpired(now time.Time) (due expiry, err error) {
 	if err := l.inService(); err != nil {
 		return due, err // perhaps deleted since the caller took hold of it
@@ -95,7 +95,7 @@ func (l *Log) findExpired(now time.Time) (due expiry, err error) {
 	if due.locally = l.cfg.Load().Remote.Tiered; due.locally {
 		due.n, due.reason, err = l.expiredLocally(segs, end, now)
 	} else {
-		due.n, due.reason, due.doubt, err = l.expired(segs, end, now)
+		due.n, due.reason, due.unverified, err = l.expired(segs, end, now)
 	}
 	if err != nil {
 		return expiry{}, l.lookupError(err)
@@ -106,9 +106,9 @@ func (l *Log) findExpired(now time.Time) (due expiry, err error) {
 	return due, nil
 }
 
-// expired counts the oldest segments of a log that ends at logEnd that have to go, and says why. doubt is the one behind
-// them if it may have to go.
-func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reason string, doubt *segment, err error) {
+// expired counts the oldest segments of a log that ends at logEnd that have to go, and says why. unverified is the next
+// segment, if it may have to go.
+func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reason string, unverified *segment, err error) {
 	cfg, hw := l.cfg.Load(), l.hw.Load()
 	excess := l.Size() - cfg.RetentionBytes
 	for i, s := range segs {
@@ -127,7 +127,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 			return n, reason, nil, nil
 		default:
 			age, err := s.olderThan(now.UnixMilli()-cfg.RetentionMs, cfg)
-			if age == doubtful {
+			if age == ageUnverified {
 				return n, reason, s, nil
 			}
 			if err != nil || age == young {
@@ -146,7 +146,7 @@ func (l *Log) belowStart(end int64, active bool) bool {
 	return end <= l.start.Load() && (!active || l.Full() != nil)
 }
 
-// deleteOldest takes the first n segments out of service. Under hk. The log start moves first, so that nobody looks for
+// deleteOldest takes the first n segments out of service. Under housekeepingMu. The log start moves first, so that nobody looks for
 // what goes; the oldest file goes first, so that a crash leaves no hole.
 func (l *Log) deleteOldest(n int) error {
 	// What the segments tell of producers must be in a durable snapshot before they go.
@@ -185,7 +185,7 @@ func (l *Log) deleteOldest(n int) error {
 	return nil
 }
 
-// removeSnapshots removes the producer snapshots whose offset match says. Under hk.
+// removeSnapshots removes the producer snapshots whose offset match says. Under housekeepingMu.
 func (l *Log) removeSnapshots(match func(offset int64) bool) error {
 	infos, err := l.fs.List(l.path)
 	if err != nil {

@@ -119,12 +119,12 @@ func rollJitter(cfg *LogConfig) int64 {
 }
 
 // forceRoll seals the active segment, however full it is, if the log still ends at end: what somebody knows of the segment
-// holds no longer when a record came since. Under hk.
+// holds no longer when a record came since. Under housekeepingMu.
 func (l *Log) forceRoll(end int64, now time.Time) (rolled bool, err error) {
 	return l.rollTo(end, end, now)
 }
 
-// rollTo is forceRoll with a new segment that begins at next, which may be behind the log's end. Under hk.
+// rollTo is forceRoll with a new segment that begins at next, which may be behind the log's end. Under housekeepingMu.
 func (l *Log) rollTo(next, end int64, now time.Time) (rolled bool, err error) {
 	for {
 		if err := l.makeSpare(); err != nil {
@@ -156,8 +156,8 @@ func (l *Log) leap(records []byte) error {
 	if last, _ := span(records); first <= end || last-end <= math.MaxInt32 {
 		return nil
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (l *Log) leap(records []byte) error {
 	return l.checkpointRecovery()
 }
 
-// finishRolls gives rolled segments their names and writes what seals the old ones. Under hk.
+// finishRolls gives rolled segments their names and writes what seals the old ones. Under housekeepingMu.
 func (l *Log) finishRolls() error {
 	l.mu.Lock()
 	seals := l.seals
@@ -215,7 +215,7 @@ type pendingSnapshot struct {
 }
 
 // writeSnapshots writes the producer snapshots of rolled segments up to limit, and syncs them. It happens after everything below was
-// synced, indexes included, because a snapshot says just that to recovery. Under hk.
+// synced, indexes included, because a snapshot says just that to recovery. Under housekeepingMu.
 func (l *Log) writeSnapshots(limit int64) error {
 	if len(l.snapshots) > 0 && l.snapshots[0].offset <= limit {
 		if err := l.fs.SyncDir(l.path); err != nil { // no snapshot may outlive the name of an index
@@ -279,8 +279,8 @@ func (l *Log) housekeep() error {
 // spillIndexes moves the index entries of the active segment to their files. It needs no fsync, because recovery trusts no entry
 // above the last producer snapshot.
 func (l *Log) spillIndexes() error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	l.mu.Lock()
 	s, err := l.active, l.usable()
 	l.mu.Unlock()
@@ -296,8 +296,8 @@ func (l *Log) spillIndexes() error {
 // flushInBackground flushes the sealed segments and, if asked, the active one. A segment that is sealed meanwhile is left to the
 // housekeep that its roll has asked for.
 func (l *Log) flushInBackground(active bool) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	end, err := l.writeBackRolled()
 	if err != nil {
 		return err
@@ -311,9 +311,10 @@ func (l *Log) flushInBackground(active bool) error {
 	return l.flushBelow(end, false)
 }
 
-// writeBackRolled syncs the records of the sealed segments, and returns where those segments end. That takes seconds for each segment, so
-// it releases hk meanwhile, which a follower needs for a roll or a new log start. It records nothing, because the log may be truncated
-// in that time: the flush that follows syncs again, and finds little to write. Under hk.
+// writeBackRolled syncs the records of the sealed segments, and returns where those segments end. That takes seconds for
+// each segment, so it releases housekeepingMu meanwhile, which a follower needs for a roll or a new log start. It records
+// nothing, because the log may be truncated in that time: the flush that follows syncs again, and finds little to write.
+// Under housekeepingMu.
 func (l *Log) writeBackRolled() (end int64, err error) {
 	if err := l.inService(); err != nil {
 		return 0, err

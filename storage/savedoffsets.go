@@ -74,7 +74,7 @@ func (l *Log) offsetsToSave() savedOffsets {
 }
 
 // saveOffsets is called for a log that is closed and flushed. It adds no fsync to the shutdown, because the checkpoints have the same
-// offsets. Under hk.
+// offsets. Under housekeepingMu.
 func (l *Log) saveOffsets() error {
 	if o := l.offsetsToSave(); o != l.saved {
 		l.dir.warnOfUnsavedOffsets(l.log, l.tp, o.write(l.fs, l.path))
@@ -98,7 +98,8 @@ func (o savedOffsets) write(fsys vfs.FS, dir string) error {
 	return errors.Join(writeFull(f, o.format(), 0), f.Close())
 }
 
-// lowerSavedOffsets comes before a truncation at off. A log start below off stays, because no checkpoint may have it yet. Under hk.
+// lowerSavedOffsets comes before a truncation at off. A log start below off stays, because no checkpoint may have it yet.
+// Under housekeepingMu.
 func (l *Log) lowerSavedOffsets(off int64) (err error) {
 	if l.saved.HighWatermark.Offset <= off {
 		return nil

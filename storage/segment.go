@@ -58,8 +58,8 @@ type segment struct {
 	dir   string
 	cache *segmentCache
 	log   *zerolog.Logger
-	// anyRemade is Log.indexRemade.
-	anyRemade *atomic.Bool
+	// anyRebuilt is Log.indexRebuilt.
+	anyRebuilt *atomic.Bool
 
 	offsets *index
 	times   *index
@@ -73,7 +73,7 @@ type segment struct {
 	size    atomic.Int64
 	sealed  atomic.Bool
 	durable atomic.Bool // sealed, and synced with its indexes: may be closed and reopened
-	remade  atomic.Bool // the indexes were made anew, and their files are not what they should be
+	rebuilt atomic.Bool // the indexes were rebuilt in memory, and their files are out of date
 	created time.Time
 
 	// noAbortsUntil is a later segment. Neither this segment nor any segment between the two has an abort marker.
@@ -94,9 +94,9 @@ type segment struct {
 	unsynced     bool   // appended to since the last fsync
 
 	// padded says that the log file is longer than what was appended, having been preallocated. Set before the segment is
-	// in service, cleared under Log.hk.
+	// in service, cleared under Log.housekeepingMu.
 	padded bool
-	// keepIn is the stray to which the log file goes when the segment is discarded; "" if it is to be deleted. Under Log.hk.
+	// keepIn is the stray to which the log file goes when the segment is discarded; "" if it is to be deleted. Under Log.housekeepingMu.
 	keepIn string
 
 	maxTs metaTimestamp
@@ -112,7 +112,7 @@ type metaTimestamp struct {
 }
 
 func newSegment(l *Log, base int64) *segment {
-	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, log: &l.log, anyRemade: &l.indexRemade, firstBatchTs: -1, age: &segmentAge{}}
+	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, log: &l.log, anyRebuilt: &l.indexRebuilt, firstBatchTs: -1, age: &segmentAge{}}
 	s.offsets = newIndex(l, s.name(offsetsSuffix), offsetEntrySize)
 	s.times = newIndex(l, s.name(timesSuffix), timeEntrySize)
 	s.txns = newTxnIndex(l, s.name(txnSuffix))
@@ -160,9 +160,9 @@ func (s *segment) acquire() (*handle, error) {
 	return h, nil
 }
 
-// borrow is acquire for one use: a file that was closed is closed again when the handle is released. So what is done to every
-// log in turn needs no descriptor for each. Only under Log.hk, which keeps truncation away: that looks for users of the file
-// in the segment.
+// borrow is acquire for one use: a file that was closed is closed again when the handle is released. So what is done to
+// every log in turn needs no descriptor for each. Only under Log.housekeepingMu, which keeps truncation away: that looks for
+// users of the file in the segment.
 func (s *segment) borrow() (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -377,7 +377,7 @@ func (s *segment) finishTimes() {
 
 // writeIndexes brings the index files up to date.
 func (s *segment) writeIndexes(sync bool) error {
-	if s.remade.Load() {
+	if s.rebuilt.Load() {
 		return s.replaceIndexFiles()
 	}
 	if err := s.offsets.write(sync); err != nil {

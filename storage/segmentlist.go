@@ -64,7 +64,7 @@ func createLogFile(fsys vfs.FS, name string, cfg *LogConfig) (f vfs.File, padded
 	return f, true, nil
 }
 
-// trim cuts what was preallocated and not used off a segment's file. Nobody reads there. Under hk.
+// trim cuts what was preallocated and not used off a segment's file. Nobody reads there. Under housekeepingMu.
 func (s *segment) trim() error {
 	if !s.padded {
 		return nil

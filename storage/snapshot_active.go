@@ -52,15 +52,15 @@ func (l *Log) snapshotActive() error {
 	return l.snapshotTail()
 }
 
-// snapshotTail makes the log durable up to its present end, and writes a snapshot there. Its fsyncs run without hk, so that neither
-// a truncation nor an append with flush.messages waits for them.
+// snapshotTail makes the log durable up to its present end, and writes a snapshot there. Its fsyncs run without
+// housekeepingMu, so that neither a truncation nor an append with flush.messages waits for them.
 func (l *Log) snapshotTail() error {
 	if l.Full() != nil || !l.snapshotting.CompareAndSwap(false, true) {
 		return nil
 	}
 	defer l.snapshotting.Store(false)
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	base, err := l.writeBackRolled()
 	if err != nil {
 		return err
@@ -75,13 +75,13 @@ func (l *Log) snapshotTail() error {
 	producers := l.producers.snapshot()
 	l.mu.Unlock()
 
-	name, cuts := path.Join(l.path, fileName(end, snapshotSuffix)), l.cutCount()
+	name, truncations := path.Join(l.path, fileName(end, snapshotSuffix)), l.truncationCount()
 	err = l.prepareSnapshot(s, name+tmpSuffix, producers)
 	if gone := l.alive(); gone != nil {
 		return gone
 	}
 	// A truncation has changed the records below end, and a roll writes a snapshot of its own.
-	if segs := *l.segs.Load(); err != nil || l.cutCount() != cuts || segs[len(segs)-1] != s {
+	if segs := *l.segs.Load(); err != nil || l.truncationCount() != truncations || segs[len(segs)-1] != s {
 		_ = l.fs.Remove(name + tmpSuffix) // otherwise the next start does
 		return err
 	}
@@ -100,8 +100,8 @@ func (l *Log) snapshotTail() error {
 	return l.pruneSnapshots()
 }
 
-// prepareSnapshot writes a snapshot under a temporary name, and syncs it with the files of the segment. Under hk, which it releases
-// for each fsync.
+// prepareSnapshot writes a snapshot under a temporary name, and syncs it with the files of the segment. Under
+// housekeepingMu, which it releases for each fsync.
 func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 	if err := s.writeIndexes(false); err != nil {
 		return l.dir.failOpen(err)
@@ -118,8 +118,8 @@ func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 			return err
 		}
 	}
-	l.hk.Unlock()
-	defer l.hk.Lock()
+	l.housekeepingMu.Unlock()
+	defer l.housekeepingMu.Lock()
 	// Index files may be new, and a missing transaction index would count as empty.
 	if err := l.files.SyncDir(l.path); err != nil && !l.removed.Load() {
 		return l.dir.failOpen(err)
@@ -127,14 +127,14 @@ func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 	return nil
 }
 
-func (l *Log) cutCount() int64 {
+func (l *Log) truncationCount() int64 {
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
-	return l.cuts
+	return l.truncations
 }
 
 // pruneSnapshots removes the snapshots inside segments that a later snapshot at or below the high watermark has replaced. No ordinary
-// truncation goes below the high watermark, so each one finds a recent snapshot. Under hk.
+// truncation goes below the high watermark, so each one finds a recent snapshot. Under housekeepingMu.
 func (l *Log) pruneSnapshots() error {
 	if len(l.innerSnapshots) == 0 {
 		return nil
@@ -158,7 +158,7 @@ func (l *Log) pruneSnapshots() error {
 }
 
 // dropSnapshotsAbove comes before the records above an offset change. The removal is durable, because a snapshot that came back after
-// a power cut would vouch for other records than it was written for. Under hk.
+// a power cut would vouch for other records than it was written for. Under housekeepingMu.
 func (l *Log) dropSnapshotsAbove(end int64) error {
 	if err := l.removeSnapshots(func(offset int64) bool { return offset > end }); err != nil || !l.dirUnsynced {
 		return err

@@ -151,8 +151,8 @@ func (s *dirSpace) exhausted() bool {
 	return last.FreeBytes < levelsOf(last.ReserveBytes).copies
 }
 
-// refusesAppend is a *FullError if the directory has no room for n more bytes of records from that origin.
-func (s *dirSpace) refusesAppend(origin Origin, n int) error {
+// checkAppend returns a *FullError if the directory has no space for n more bytes of records from that origin.
+func (s *dirSpace) checkAppend(origin Origin, n int) error {
 	last := s.last.Load()
 	if last.Full && (origin == Client || last.ReserveBytes > 0 && last.FreeBytes-int64(n) < levelsOf(last.ReserveBytes).appends) {
 		return &s.full
@@ -168,8 +168,9 @@ func (s *dirSpace) wrote(n int) {
 	}
 }
 
-// refused is told of a write that found no space. It reports whether the reserve file has made room.
-func (s *dirSpace) refused() (madeRoom bool) {
+// noteFailedWrite is called after a write that found no space. It reports whether releasing the reserve file has freed
+// space.
+func (s *dirSpace) noteFailedWrite() (freed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.measure(true)
@@ -187,7 +188,7 @@ func (s *dirSpace) check() {
 }
 
 // measure asks the volume for its free space. Under mu.
-func (s *dirSpace) measure(refused bool) {
+func (s *dirSpace) measure(writeFailed bool) {
 	limits, was := s.limits.Load(), s.last.Load()
 	var next DirSpace
 	enough := true
@@ -197,10 +198,10 @@ func (s *dirSpace) measure(refused bool) {
 		enough = next.FreeBytes/2 >= next.ReserveBytes && next.FreeBytes >= leastToResume
 	}
 	now := s.now()
-	if refused && enough {
+	if writeFailed && enough {
 		s.fullUntil = now.Add(quotaPause)
 	}
-	next.Full = refused || next.FreeBytes < next.ReserveBytes || was.Full && (!enough || now.Before(s.fullUntil))
+	next.Full = writeFailed || next.FreeBytes < next.ReserveBytes || was.Full && (!enough || now.Before(s.fullUntil))
 	// Within the reserve, the step is half the distance between two levels.
 	s.unmeasured.Store(max(cmpOr(min(next.ReserveBytes/4, 4*mostCleanerBytes), leastToResume), next.FreeBytes-next.ReserveBytes) / 8)
 	if !was.Full {
@@ -277,11 +278,12 @@ func (l *Log) RoomBeforeCleaning() int64 {
 }
 
 // RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
-func (l *Log) RefusesCopies(n int) error { return l.dir.space.refusesAppend(Replication, n) }
+func (l *Log) RefusesCopies(n int) error { return l.dir.space.checkAppend(Replication, n) }
 
-// cleanerRoom returns how many more bytes of the log the cleaner may write. The cleaner uses the reserve only if the directory is full
-// anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends have stopped.
-func (l *Log) cleanerRoom() int64 {
+// cleanerFreeBytes returns how many more bytes of the log the cleaner may write. The cleaner uses the reserve only if the
+// directory is full anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends
+// have stopped.
+func (l *Log) cleanerFreeBytes() int64 {
 	s := l.dir.space.last.Load()
 	switch {
 	case s.ReserveBytes == 0:
@@ -295,16 +297,16 @@ func (l *Log) cleanerRoom() int64 {
 	return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).last)
 }
 
-func (l *Log) cleanerHasRoom(n int) bool { return int64(n) <= l.cleanerRoom() }
+func (l *Log) cleanerHasSpace(n int) bool { return int64(n) <= l.cleanerFreeBytes() }
 
-// watchSpace is the duty that measures a directory.
+// watchSpace is the periodic task that measures a directory.
 func (m *Manager) watchSpace(d *logDir, _ time.Time) {
 	if d.err() == nil {
 		d.space.check()
 	}
 }
 
-// freeSpace is the duty that deletes from a full directory all that may be deleted, without the usual delays.
+// freeSpace is the periodic task that deletes from a full directory all that may be deleted, without the usual delays.
 func (m *Manager) freeSpace(d *logDir, now time.Time) {
 	if d.err() != nil || d.space.err() == nil {
 		return

@@ -45,7 +45,7 @@ func (f *spaceFS) of(name string) (in *dirSpace) {
 func (s *dirSpace) try(op func() error) error {
 	err := op()
 	for s != nil && err != nil && vfs.NoSpace(err) {
-		if !s.refused() {
+		if !s.noteFailedWrite() {
 			return &noSpaceError{err}
 		}
 		err = op()

@@ -16,8 +16,8 @@ func (f *spaceFile) Preallocate(size int64) error {
 
 // releasePreallocated cuts the unused blocks off the active segment, and off the file of the next segment.
 func (l *Log) releasePreallocated() {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	l.mu.Lock() // an append must not write beyond the cut meanwhile
 	defer l.mu.Unlock()
 	if l.usable() != nil {

@@ -29,8 +29,8 @@ func (l *Log) rollsBeforeMarker(records []byte, cfg *LogConfig) bool {
 		return false
 	}
 	first, _, err := protocol.NextBatch(records)
-	room := min(l.dir.space.rollBytes.Load(), s.FreeBytes-levelsOf(s.ReserveBytes).last)
-	return err == nil && first.IsControl() && l.active.sealBytes() <= room
+	freeBytes := min(l.dir.space.rollBytes.Load(), s.FreeBytes-levelsOf(s.ReserveBytes).last)
+	return err == nil && first.IsControl() && l.active.sealBytes() <= freeBytes
 }
 
 // compactInternalLogs has the cleaner take back the space that the coordinators' writes take in a full directory.
@@ -60,8 +60,8 @@ func (l *Log) rollIfMostlyActive(now time.Time) error {
 	if !s.Full || size < max(s.ReserveBytes/512, rollOverhead) || 2*size <= l.Size() || s.FreeBytes-cost < levelsOf(s.ReserveBytes).last {
 		return nil
 	}
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func (s *startNotes) resume(slots []startNote, logs []*Log) {
 	}
 }
 
-// note records a log start, before the log takes it. Under the log's hk.
+// note records a log start, before the log takes it. Under the log's housekeepingMu.
 func (s *startNotes) note(l *Log, n startNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 // StartOver leaves the log empty at offset 0, and logs the reason. With keepStray the whole log becomes a stray. Unlike the stray of a
 // truncation, that stray has all that an operator needs to put the log back (docs/emergencies/stray-logs.md).
 func (l *Log) StartOver(reason string, keepStray bool) (err error) {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (l *Log) StartOver(reason string, keepStray bool) (err error) {
 }
 
 // becomeStray gives the stray its partition.metadata last. After a crash before that, the stray has the newest segments and does not
-// count as a whole log, and the log has the others. Under hk.
+// count as a whole log, and the log has the others. Under housekeepingMu.
 func (l *Log) becomeStray() (stray string, _ error) {
 	stray, err := l.setTailAside(removedTail{whole: *l.segs.Load(), from: l.start.Load(), isLog: true}, func() error { return l.emptyAt(0) })
 	if err != nil {
@@ -44,7 +44,7 @@ func (l *Log) becomeStray() (stray string, _ error) {
 }
 
 // copyStateTo copies the small files of a flushed log to a stray. Recovery needs the producer snapshots to tell the cleaner's gaps
-// from lost records. Under hk.
+// from lost records. Under housekeepingMu.
 func (l *Log) copyStateTo(stray string) error {
 	files, err := l.files.List(l.path)
 	if err != nil {

@@ -20,9 +20,9 @@ type logHome struct {
 	movedTo, movedFrom string
 }
 
-// settleMoves judges what moves that a crash cut short have left, before any log is loaded: of each log one is left in
-// entries, which are what was found in the directories. Directories of copies become leftovers. See Move.
-func (m *Manager) settleMoves(entries map[*logDir][]vfs.Info) error {
+// resolveMoves decides about the remains of moves that a crash has interrupted, before any log is loaded. entries has what
+// was found in the directories, and keeps one entry for each log. The directories of copies become leftovers. See Move.
+func (m *Manager) resolveMoves(entries map[*logDir][]vfs.Info) error {
 	homes := map[TopicPartition][]logHome{}
 	for _, d := range m.dirs {
 		for _, e := range entries[d] {

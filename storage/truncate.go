@@ -20,8 +20,8 @@ import (
 // If off is below the high watermark, the removed records are set aside first. If there is no room for that, the error is
 // ErrNoCopy and the log is unchanged. The log is also unchanged if the rest of a segment has to be copied, and does not fit.
 func (l *Log) TruncateTo(off int64) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (l *Log) TruncateTo(off int64) error {
 	if err != nil {
 		return l.lookupError(err)
 	}
-	if err := l.roomToShorten(tail); err != nil {
+	if err := l.checkSpaceToShorten(tail); err != nil {
 		return l.dir.failOpen(err)
 	}
 	if err := l.changeCompaction(func(s agreed.State) agreed.State { return s.Truncated(tail.from) }); err != nil {
@@ -48,10 +48,10 @@ func (l *Log) TruncateTo(off int64) error {
 		if err := l.lowerCheckpoints(l, tail.from); err != nil {
 			return err
 		}
-		if tail.cut == nil {
+		if tail.partial == nil {
 			return l.truncateAllFrom(tail.from)
 		}
-		if err := l.truncateWithin(floorSegment(*l.segs.Load(), tail.cut.base), tail.pos, tail.from); err != nil {
+		if err := l.truncateWithin(floorSegment(*l.segs.Load(), tail.partial.base), tail.pos, tail.from); err != nil {
 			return err
 		}
 		return l.relaxCompaction(func(s agreed.State) agreed.State {
@@ -65,20 +65,20 @@ func (l *Log) TruncateTo(off int64) error {
 	return truncate()
 }
 
-// roomToShorten fails if shorten would need a copy that does not fit. It comes before any change, so that the truncation can be
-// tried again. Under hk.
-func (l *Log) roomToShorten(tail removedTail) error {
-	if tail.cut == nil {
+// checkSpaceToShorten fails if shorten would need a copy that does not fit. It runs before any change, so that the
+// truncation can be retried. The caller holds housekeepingMu.
+func (l *Log) checkSpaceToShorten(tail removedTail) error {
+	if tail.partial == nil {
 		return nil
 	}
-	noRoom := l.roomForCopy(tail.pos)
-	if noRoom == nil || l.isBeingRead(tail.cut, tail.pos) {
-		return noRoom
+	spaceErr := l.checkSpaceForCopy(tail.pos)
+	if spaceErr == nil || l.isBeingRead(tail.partial, tail.pos) {
+		return spaceErr
 	}
-	if isShared, err := l.shared(tail.cut); err != nil || !isShared {
+	if isShared, err := l.shared(tail.partial); err != nil || !isShared {
 		return err
 	}
-	return noRoom
+	return spaceErr
 }
 
 // isBeingRead says whether somebody may read a segment's file from a position on.
@@ -97,21 +97,21 @@ func (l *Log) isBeingRead(s *segment, pos int64) bool {
 	return users > 0
 }
 
-// tailFrom finds what a truncation at off removes. Under hk.
+// tailFrom finds what a truncation at off removes. Under housekeepingMu.
 func (l *Log) tailFrom(off int64) (removedTail, error) {
 	segs, start := *l.segs.Load(), l.start.Load()
 	i := floorSegment(segs, off)
 	if i < 0 || off <= start {
 		return removedTail{whole: segs, from: off}, nil
 	}
-	pos, end, err := l.cutPoint(segs[i], off)
+	pos, end, err := l.truncationPoint(segs[i], off)
 	if end < start { // the log start is within the batch that goes
 		return removedTail{whole: segs, from: end}, err
 	}
-	return removedTail{cut: segs[i], pos: pos, whole: segs[i+1:], from: end}, err
+	return removedTail{partial: segs[i], pos: pos, whole: segs[i+1:], from: end}, err
 }
 
-// truncateAllFrom is truncateFully for a log whose history below off stays valid. Under hk.
+// truncateAllFrom is truncateFully for a log whose history below off stays valid. Under housekeepingMu.
 func (l *Log) truncateAllFrom(off int64) error {
 	previous, ps := l.EpochAt(off-1), newProducers()
 	if c := l.copied.Load(); c != nil && c.Tiered && off >= (*l.segs.Load())[0].base { // the log goes on in the bucket
@@ -130,8 +130,8 @@ func (l *Log) truncateAllFrom(off int64) error {
 
 // TruncateFullyAndStartAt removes all records; the next one gets off.
 func (l *Log) TruncateFullyAndStartAt(off int64) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (l *Log) TruncateFullyAndStartAt(off int64) error {
 	return l.emptyAt(off)
 }
 
-// emptyAt is TruncateFullyAndStartAt under hk.
+// emptyAt is TruncateFullyAndStartAt under housekeepingMu.
 func (l *Log) emptyAt(off int64) error {
 	if err := l.lowerCheckpoints(l, off); err != nil {
 		return err
@@ -149,7 +149,8 @@ func (l *Log) emptyAt(off int64) error {
 	return l.truncateFully(off)
 }
 
-// truncateFully removes all records. The compaction state describes those records, so it changes after they are gone. Under hk.
+// truncateFully removes all records. The compaction state describes those records, so it changes after they are gone. Under
+// housekeepingMu.
 func (l *Log) truncateFully(off int64) error {
 	if err := l.replaceByEmpty(off); err != nil {
 		return err
@@ -157,7 +158,7 @@ func (l *Log) truncateFully(off int64) error {
 	return l.relaxCompaction(agreed.State.Emptied)
 }
 
-// replaceByEmpty replaces all segments by an empty one. Under hk.
+// replaceByEmpty replaces all segments by an empty one. Under housekeepingMu.
 func (l *Log) replaceByEmpty(off int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,7 +222,7 @@ func (l *Log) publishSegments(segs []*segment) {
 }
 
 // discard takes segments out of service, the newest first, and makes each step durable: a crash leaves no hole. Their
-// files get the suffix .deleted at once and are removed later. Under hk; whoever has mu may keep it (truncation is rare).
+// files get the suffix .deleted at once and are removed later. Under housekeepingMu; whoever has mu may keep it (truncation is rare).
 func (l *Log) discard(segs []*segment) error {
 	at := l.now().Add(time.Duration(l.cfg.Load().FileDeleteDelayMs) * time.Millisecond)
 	for _, s := range slices.Backward(segs) {
@@ -267,7 +268,7 @@ func (l *Log) setAside(name string, at time.Time) error {
 	return nil
 }
 
-// truncateWithin cuts segment i at pos, where the log then ends with offset end. Under hk.
+// truncateWithin cuts segment i at pos, where the log then ends with offset end. Under housekeepingMu.
 func (l *Log) truncateWithin(i int, pos, end int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -302,7 +303,7 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 	l.epochMu.Lock()
 	l.epochs.truncateFromEnd(end)
 	l.epochMu.Unlock()
-	if err := l.fs.Insist(func() error { return s.cutIndexes(pos, end) }); err != nil {
+	if err := l.fs.Insist(func() error { return s.truncateIndexes(pos, end) }); err != nil {
 		return l.dir.fail(err)
 	}
 	if err := l.fs.Insist(func() error { return l.rebuildProducers(end) }); err != nil {
@@ -311,9 +312,9 @@ func (l *Log) truncateWithin(i int, pos, end int64) error {
 	return nil
 }
 
-// cutPoint returns the position of the first batch that reaches off, and the offset after the batch before it: where the
-// log ends without what is from off on, also when the leader's compaction left a gap there.
-func (l *Log) cutPoint(s *segment, off int64) (pos, end int64, err error) {
+// truncationPoint returns the position of the first batch that reaches off, and the offset after the batch before it. That
+// offset is where the log ends after a truncation to off, even if the leader's compaction has left a gap there.
+func (l *Log) truncationPoint(s *segment, off int64) (pos, end int64, err error) {
 	h, err := s.acquire()
 	if err != nil {
 		return 0, 0, err
@@ -339,7 +340,7 @@ func (l *Log) cutPoint(s *segment, off int64) (pos, end int64, err error) {
 }
 
 // shorten cuts a segment's file, or, while a reader may go beyond the cut or the file has another name, replaces it by a copy of
-// what stays, so that the bytes there stay what they are. Under hk and mu.
+// what stays, so that the bytes there stay what they are. Under housekeepingMu and mu.
 func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 	isShared, err := l.shared(s)
 	if err != nil {
@@ -396,7 +397,7 @@ func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, er
 		f.Close()
 		return nil, err
 	}
-	n.remade.Store(s.remade.Load())
+	n.rebuilt.Store(s.rebuilt.Load())
 	n.txns = s.txns
 	n.h = newHandle(f)
 	n.unsynced = true
@@ -423,9 +424,9 @@ func (l *Log) copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
 	return nil
 }
 
-// cutIndexes makes the indexes of a shortened segment end with it, and finds its greatest timestamp anew: that of the last
-// time entry, or of a batch after the last offset entry.
-func (s *segment) cutIndexes(size, end int64) error {
+// truncateIndexes makes the indexes of a shortened segment end with the segment. It also recomputes the greatest timestamp,
+// from the last time entry and the batches after the last offset entry.
+func (s *segment) truncateIndexes(size, end int64) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
@@ -449,7 +450,7 @@ func (s *segment) cutIndexes(size, end int64) error {
 		return err
 	}
 	s.resetMaxTimestamp(s.times.newest())
-	s.age.cut(size)
+	s.age.truncate(size)
 	s.sinceIndex = 0
 	if s.snapshotPos > size {
 		s.snapshotPos = 0

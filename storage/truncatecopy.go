@@ -27,8 +27,8 @@ const copyHeadroom = 16 << 20
 
 // SetAsideAndStartAt moves all records to a stray; the next record gets off.
 func (l *Log) SetAsideAndStartAt(off int64) error {
-	l.hk.Lock()
-	defer l.hk.Unlock()
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
 	if err := l.inService(); err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (l *Log) SetAsideAndStartAt(off int64) error {
 
 // removedTail is what a truncation removes.
 type removedTail struct {
-	cut     *segment // loses its bytes from pos on; nil if there is none
+	partial *segment // loses its bytes from pos on; nil if there is none
 	pos     int64
 	damaged bool // the bytes at pos may be no whole batch
 	whole   []*segment
@@ -55,12 +55,12 @@ func (t removedTail) keepIn(stray string) {
 	}
 }
 
-// losesCommitted says whether a truncation at off removes records that were committed. Under hk.
+// losesCommitted says whether a truncation at off removes records that were committed. Under housekeepingMu.
 func (l *Log) losesCommitted(off int64) bool {
 	return max(off, l.start.Load()) < max(l.hw.Load(), l.mayBeCommitted)
 }
 
-// truncateKeeping calls truncate, and reports the stray that has the removed tail. Under hk.
+// truncateKeeping calls truncate, and reports the stray that has the removed tail. Under housekeepingMu.
 func (l *Log) truncateKeeping(tail removedTail, truncate func() error) error {
 	end, hw := l.LogEndOffset(), l.hw.Load()
 	stray, err := l.setTailAside(tail, truncate)
@@ -73,7 +73,7 @@ func (l *Log) truncateKeeping(tail removedTail, truncate func() error) error {
 	return nil
 }
 
-// setTailAside calls truncate, and sees to it that the removed tail ends up in a new stray. Under hk.
+// setTailAside calls truncate, and sees to it that the removed tail ends up in a new stray. Under housekeepingMu.
 func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray string, _ error) {
 	if err := l.flush(true); err != nil { // the stray may be the only copy from now on
 		return "", err
@@ -84,7 +84,7 @@ func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray strin
 		l.dir.strayCount.stale.Store(true)
 	}()
 	if err := l.prepareStray(stray, tail); err != nil {
-		if errors.Is(err, errNoRoom) || vfs.NoSpace(err) || vfs.TooManyOpen(err) {
+		if errors.Is(err, errDiskTooFull) || vfs.NoSpace(err) || vfs.TooManyOpen(err) {
 			return "", fmt.Errorf("%w: %w: %w", kerr.KafkaStorageError, ErrNoCopy, err)
 		}
 		return "", l.dir.fail(err)
@@ -102,9 +102,9 @@ func (l *Log) setTailAside(tail removedTail, truncate func() error) (stray strin
 func (l *Log) setDamagedTailAside(tail removedTail) error {
 	stray := l.strayName()
 	switch err := l.prepareStray(stray, tail); {
-	case errors.Is(err, errNoRoom) || vfs.NoSpace(err):
+	case errors.Is(err, errDiskTooFull) || vfs.NoSpace(err):
 		l.log.Error().Err(err).Stringer("log", l.tp).Int64("from", tail.from).Msg("a log is damaged, and there is no room to copy the records after the damage")
-		if tail.cut != nil && len(tail.whole) > 0 { // a rename takes no space
+		if tail.partial != nil && len(tail.whole) > 0 { // a rename takes no space
 			return l.setDamagedTailAside(removedTail{whole: tail.whole, from: tail.whole[0].base})
 		}
 	case err != nil:
@@ -129,8 +129,8 @@ func (l *Log) prepareStray(stray string, tail removedTail) (err error) {
 	if err := l.fs.MkdirAll(stray); err != nil {
 		return err
 	}
-	if tail.cut != nil {
-		if err := l.copyCut(stray, tail); err != nil {
+	if tail.partial != nil {
+		if err := l.copyPartial(stray, tail); err != nil {
 			return err
 		}
 	}
@@ -159,9 +159,9 @@ func (l *Log) prepareStray(stray string, tail removedTail) (err error) {
 // damagedSuffix names the bytes of a stray up to its first whole batch. In a .log file they would keep a broker from serving the rest.
 const damagedSuffix = ".damaged"
 
-// copyCut copies the bytes that a segment loses to a stray.
-func (l *Log) copyCut(stray string, tail removedTail) error {
-	s := tail.cut
+// copyPartial copies the bytes that the partly truncated segment loses to a stray log.
+func (l *Log) copyPartial(stray string, tail removedTail) error {
+	s := tail.partial
 	rest := intactRest{tail.pos, s.size.Load(), tail.from}
 	if tail.damaged {
 		h, err := s.borrow()
@@ -198,12 +198,13 @@ func (l *Log) canRenameTo(dir string) (bool, error) {
 	return true, l.fs.Remove(to)
 }
 
-var errNoRoom = errors.New("the disk is too full")
+var errDiskTooFull = errors.New("the disk is too full")
 
-// roomForCopy is errNoRoom if a copy of that size would exhaust the volume. A segment can be larger than the whole reserve.
-func (l *Log) roomForCopy(size int64) error {
+// checkSpaceForCopy returns errDiskTooFull if a copy of that size would exhaust the volume. A segment can be larger than the
+// whole reserve.
+func (l *Log) checkSpaceForCopy(size int64) error {
 	if _, usable, err := l.fs.Usage(l.dir.path); err == nil && size > 0 && usable < size+copyHeadroom {
-		return &noSpaceError{fmt.Errorf("%w: %s needs %d free bytes and has %d", errNoRoom, l.dir.path, size+copyHeadroom, usable)}
+		return &noSpaceError{fmt.Errorf("%w: %s needs %d free bytes and has %d", errDiskTooFull, l.dir.path, size+copyHeadroom, usable)}
 	}
 	return nil
 }
@@ -214,7 +215,7 @@ func (l *Log) copySegment(s *segment, pos, limit int64, name string) error {
 	if size == 0 {
 		return nil
 	}
-	if err := l.roomForCopy(size); err != nil {
+	if err := l.checkSpaceForCopy(size); err != nil {
 		return err
 	}
 	from, err := s.borrow()
@@ -233,7 +234,7 @@ func (l *Log) copySegment(s *segment, pos, limit int64, name string) error {
 	return to.Sync()
 }
 
-// moveToStray renames the .log file of a discarded segment into the stray that was prepared for it. Under hk.
+// moveToStray renames the .log file of a discarded segment into the stray that was prepared for it. Under housekeepingMu.
 func (l *Log) moveToStray(s *segment) error {
 	if err := l.fs.Rename(s.name(logSuffix), path.Join(s.keepIn, fileName(s.base, logSuffix))); err != nil {
 		return err

@@ -455,9 +455,9 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 	_, err = x.marker(8, 1, false, 5, 2)
 	wantErr(t, err, nil)
 	l.SetHighWatermark(l.LogEndOffset())
-	l.hk.Lock()
+	l.housekeepingMu.Lock()
 	_, err = l.forceRoll(l.LogEndOffset(), time.Now())
-	l.hk.Unlock()
+	l.housekeepingMu.Unlock()
 	wantErr(t, err, nil)
 	wantErr(t, m.Close(t.Context()), nil)
 	for _, loaded := range []bool{false, true} {

@@ -37,8 +37,8 @@ type deadlines struct {
 	reads, others chan struct{}
 }
 
-// patience is how long a call that moves size bytes may make no progress.
-func patience(size int64) time.Duration {
+// stallTimeout returns how long a call that transfers size bytes may make no progress.
+func stallTimeout(size int64) time.Duration {
 	return callTime + time.Duration(min(max(size, 0)>>20, 1<<20))*timePerMiB
 }
 
@@ -134,7 +134,7 @@ func within[T any](ctx context.Context, slots chan struct{}, what, name string, 
 // Put does not count the time that content takes, because the caller may throttle an upload there. If Put gives up, one Read of
 // content may still be running.
 func (d *deadlines) Put(ctx context.Context, name string, content io.Reader, size int64) error {
-	limit := max(patience(size), callTime+time.Duration(min(size>>20, bufferedMiB))*timePerBufferedMiB)
+	limit := max(stallTimeout(size), callTime+time.Duration(min(size>>20, bufferedMiB))*timePerBufferedMiB)
 	_, err := within(ctx, d.others, "put", name, limit, func(ctx context.Context, w *watchdog) (struct{}, error) {
 		return struct{}{}, d.store.Put(ctx, name, readThrough(content, func(from io.Reader) io.Reader { return w.upload(ctx, from) }), size)
 	})
@@ -142,7 +142,7 @@ func (d *deadlines) Put(ctx context.Context, name string, content io.Reader, siz
 }
 
 func (d *deadlines) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	return within(ctx, d.reads, "get", name, patience(length), func(ctx context.Context, w *watchdog) ([]byte, error) {
+	return within(ctx, d.reads, "get", name, stallTimeout(length), func(ctx context.Context, w *watchdog) ([]byte, error) {
 		content, err := d.store.Get(context.WithValue(ctx, watchdogKey{}, w), name, offset, length)
 		if err == nil && int64(len(content)) != length {
 			return nil, fmt.Errorf("get %s: %w: received %d of %d bytes", name, ErrShort, len(content), length)

@@ -25,7 +25,7 @@ func TestPatient(t *testing.T) {
 		}
 		f.Close()
 		begun, free = time.Now(), time.Now().Add(time.Hour)
-		if got := disk.SyncDir("."); !TooManyOpen(got) || time.Since(begun) < patience {
+		if got := disk.SyncDir("."); !TooManyOpen(got) || time.Since(begun) < retryTimeout {
 			t.Errorf("%v after %v", got, time.Since(begun))
 		}
 		begun, err = time.Now(), syscall.EIO

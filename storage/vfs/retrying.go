@@ -10,7 +10,7 @@ import (
 
 const (
 	keptDescriptors = 2
-	patience        = time.Minute
+	retryTimeout    = time.Minute
 )
 
 // Patient is the file system for work that must not be left half done. When the process runs out of file
@@ -73,8 +73,8 @@ func (p *Patient) recover() {
 func (p *Patient) Insist(op func() error) error {
 	err := op()
 	begun := time.Now()
-	pause := backoff.Backoff{First: time.Millisecond, Longest: patience / 600}
-	for ; TooManyOpen(err) && time.Since(begun) < patience; err = op() {
+	pause := backoff.Backoff{First: time.Millisecond, Longest: retryTimeout / 600}
+	for ; TooManyOpen(err) && time.Since(begun) < retryTimeout; err = op() {
 		if !p.lend() {
 			time.Sleep(pause.Next()) //nolint:forbidigo // no event tells of a free descriptor
 		}

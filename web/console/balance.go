@@ -46,8 +46,8 @@ func (v *visit) balance() *balanceBody {
 	moves := slices.DeleteFunc(slices.Clone(s.Moves), func(m balance.MoveStatus) bool { return hidden(m.Topic) })
 	obstacles := slices.DeleteFunc(slices.Clone(s.Obstacles), func(o balance.Obstacle) bool { return hidden(o.Topic) })
 	b := &balanceBody{Status: s, Label: balanceLabel(s), MoreMoves: s.Running + s.Planned - len(moves), MoreObstacles: s.Blocked - len(obstacles)}
-	b.MoveRows, b.MovePager = cutBy(v, "moves", moves)
-	b.ObstacleRows, b.ObstaclePager = cutBy(v, "obstacles", obstacles)
+	b.MoveRows, b.MovePager = paginateBy(v, "moves", moves)
+	b.ObstacleRows, b.ObstaclePager = paginateBy(v, "obstacles", obstacles)
 	b.Busy = slices.DeleteFunc(slices.Clone(s.Brokers), func(b balance.BrokerStatus) bool {
 		return b.MovesIn+b.MovesOut+b.Blocked == 0 && b.HealsInSeconds == nil
 	})

@@ -74,7 +74,7 @@ func showBroker(v *visit) (*view, error) {
 	if !everything {
 		settings = slices.DeleteFunc(settings, func(s setting) bool { return !s.Own })
 	}
-	settings, p := cut(v, settings)
+	settings, p := paginate(v, settings)
 	return &view{template: "broker", Title: "Broker " + name, Section: "brokers", Body: map[string]any{
 		"Row": row, "Endpoints": endpoints, "Settings": settings, "All": everything, "Pager": p,
 		"LegacyElections": v.img.LegacyElections(), "ElectionFeature": metadata.ElectionFeature,

@@ -50,7 +50,7 @@ func changing(change func(v *visit) (next string, err error), form page) page {
 		}
 		v.notices = slices.Insert(v.notices, 0, v.explain(err))
 		// The change may have used up the visit's time.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(v.Context()), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(v.Context()), brokerTimeout)
 		defer cancel()
 		v.Request = v.WithContext(ctx)
 		shown, err := form(v)
@@ -129,7 +129,7 @@ func createTopic(v *visit) (string, error) {
 		t.Configs = append(t.Configs, c)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis, req.Topics = 7, int32(patience.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}
+	req.Version, req.TimeoutMillis, req.Topics = 7, int32(brokerTimeout.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}
 	resp, err := ask[*kmsg.CreateTopicsResponse](v, v.site.o.BrokerID, req)
 	if err != nil {
 		return "", err
@@ -158,7 +158,7 @@ func deleteTopic(v *visit) (string, error) {
 		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version, req.TimeoutMillis, req.TopicNames = 5, int32(patience.Milliseconds()), []string{name}
+	req.Version, req.TimeoutMillis, req.TopicNames = 5, int32(brokerTimeout.Milliseconds()), []string{name}
 	resp, err := ask[*kmsg.DeleteTopicsResponse](v, v.site.o.BrokerID, req)
 	if err != nil {
 		return "", err
@@ -192,7 +192,7 @@ func emptyTopic(v *visit) (string, error) {
 			req = kmsg.NewPtrDeleteRecordsRequest()
 			t := kmsg.NewDeleteRecordsRequestTopic()
 			t.Topic = name
-			req.Version, req.TimeoutMillis, req.Topics = 2, int32(patience.Milliseconds()), append(req.Topics, t)
+			req.Version, req.TimeoutMillis, req.Topics = 2, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
 			requests[p.Leader] = req
 			leaders = append(leaders, p.Leader)
 		}
@@ -272,7 +272,7 @@ func addPartitions(v *visit) (string, error) {
 		return "", err
 	}
 	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Version, req.TimeoutMillis, req.Topics = 3, int32(patience.Milliseconds()), append(req.Topics, t)
+	req.Version, req.TimeoutMillis, req.Topics = 3, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
 	resp, err := ask[*kmsg.CreatePartitionsResponse](v, v.site.o.BrokerID, req)
 	if err != nil {
 		return "", err

@@ -29,20 +29,20 @@ func (c *chart) newest() float32 {
 	return c.last
 }
 
-// glance is how long a page waits for curves and times. It is useful without them.
-const glance = time.Second
+// graphTimeout is how long a page waits for graph data and times. The page is useful without them.
+const graphTimeout = time.Second
 
-// clusterCurves are the answers of all brokers.
-type clusterCurves []*curves.Answer
+// clusterGraphs has the responses of all brokers.
+type clusterGraphs []*curves.Answer
 
-// curves leaves out the topics that the viewer may not see. The caller names only groups that the viewer
-// may see. There are no curves unless all brokers answer: a part would look like the whole.
-func (v *visit) curves(q curves.Question) clusterCurves {
-	ctx, cancel := context.WithTimeout(v.Context(), glance)
+// graphs leaves out the topics that the viewer may not see. The caller names only groups that the viewer may see. There are
+// no graphs unless all brokers respond, because partial data would look complete.
+func (v *visit) graphs(q curves.Question) clusterGraphs {
+	ctx, cancel := context.WithTimeout(v.Context(), graphTimeout)
 	defer cancel()
 	q.Until = curves.Tick(v.site.o.Now())
 	brokers := v.active()
-	all := make(clusterCurves, len(brokers))
+	all := make(clusterGraphs, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() { all[i] = v.cluster().Curves(ctx, id, q) })
@@ -60,7 +60,7 @@ func (v *visit) curves(q curves.Question) clusterCurves {
 }
 
 // chart adds up the series of a key. An empty topic means all. It is nil until there are two points.
-func (all clusterCurves) chart(of curves.Key) *chart {
+func (all clusterGraphs) chart(of curves.Key) *chart {
 	var sum curves.Curve
 	for _, a := range all {
 		sum.Add(&a.Gaps)
@@ -122,7 +122,7 @@ func amountOf(m curves.Measure, value float32) string {
 type traffic struct{ RecordsIn, BytesIn, BytesOut *chart }
 
 func (v *visit) traffic(topics ...string) traffic {
-	all := v.curves(curves.Question{Topics: topics, Sum: true})
+	all := v.graphs(curves.Question{Topics: topics, Sum: true})
 	of := func(m curves.Measure) *chart { return all.chart(curves.Key{Measure: m}) }
 	return traffic{of(curves.RecordsIn), of(curves.BytesIn), of(curves.BytesOut)}
 }
@@ -133,7 +133,7 @@ func (v *visit) chartTopics(rows []topicRow) {
 	for _, r := range rows {
 		q.Topics = append(q.Topics, r.Name)
 	}
-	all := v.curves(q)
+	all := v.graphs(q)
 	for i := range rows {
 		rows[i].Chart = all.chart(curves.Key{Measure: curves.RecordsIn, Topic: rows[i].Name})
 	}
@@ -145,7 +145,7 @@ func (v *visit) chartGroups(rows []groupRow, topic string) {
 	for _, r := range rows {
 		q.Groups = append(q.Groups, r.Name)
 	}
-	all := v.curves(q)
+	all := v.graphs(q)
 	for i := range rows {
 		if r := &rows[i]; r.HasLag && !r.Lag.AtMost && r.Kind != "share" { // The curves follow committed offsets.
 			r.Chart = all.chart(curves.Key{Measure: curves.Lag, Topic: topic, Group: r.Name})

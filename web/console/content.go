@@ -90,8 +90,8 @@ func (c content) json(b []byte, most int) content {
 }
 
 // wholeRunes leaves out a character that was cut at the end.
-func wholeRunes(b []byte, cut bool) []byte {
-	for i := 1; cut && i < utf8.UTFMax && i <= len(b); i++ {
+func wholeRunes(b []byte, truncated bool) []byte {
+	for i := 1; truncated && i < utf8.UTFMax && i <= len(b); i++ {
 		if at := len(b) - i; utf8.RuneStart(b[at]) {
 			if !utf8.FullRune(b[at:]) {
 				return b[:at]

@@ -20,8 +20,8 @@ type download struct {
 }
 
 func (s *Site) serveDownload(w http.ResponseWriter, r *http.Request) {
-	s.serveWithin(downloadTime+2*patience, func(v *visit) (*view, error) {
-		waiting, cancel := context.WithTimeout(v.Context(), patience)
+	s.serveWithin(downloadTime+2*brokerTimeout, func(v *visit) (*view, error) {
+		waiting, cancel := context.WithTimeout(v.Context(), brokerTimeout)
 		defer cancel()
 		free, err := s.search(waiting)
 		if err != nil {

@@ -89,7 +89,7 @@ type followingBody struct {
 	Rows   []LinkTopic
 	Pager  pager
 	// StrayRows are the first that the viewer may read.
-	StrayRows []strayRow
+	StrayRows []lateWriteRow
 	// Sides are the applications at the source, and those that have moved.
 	Sides []migrationSide
 }
@@ -101,7 +101,7 @@ type switchStep struct {
 	At         time.Time
 }
 
-type strayRow struct {
+type lateWriteRow struct {
 	Stray
 	Time                 time.Time
 	ShownKey, ShownValue content
@@ -134,13 +134,13 @@ func showFollowing(v *visit) (*view, error) {
 	})
 	b.Rows, b.Pager = sortedPage(v, "from", matching, linkTopicKeys)
 	if !b.Own {
-		b.Chart = v.curves(curves.Question{Topics: []string{""}}).chart(curves.Key{Measure: curves.LinkLag})
+		b.Chart = v.graphs(curves.Question{Topics: []string{""}}).chart(curves.Key{Measure: curves.LinkLag})
 	}
 	if s.Migration != nil {
 		b.Sides = migrationSides(s.Migration)
 	}
 	if s.Strays > 0 {
-		v.addStrays(b)
+		v.addLateWrites(b)
 	}
 	return &view{template: "following", Title: "Following", Section: "following", Body: b, Reloads: !b.Own && s.State != metadata.LinkShadow}, nil
 }
@@ -189,15 +189,15 @@ func switchSteps(s *LinkStatus) []switchStep {
 	return steps
 }
 
-func (v *visit) addStrays(b *followingBody) {
-	strays, troubles, err := v.site.o.Links.Strays(v.Context(), v.who, b.Name)
+func (v *visit) addLateWrites(b *followingBody) {
+	lateWrites, problems, err := v.site.o.Links.Strays(v.Context(), v.who, b.Name)
 	if err != nil {
 		v.notice("The strays could not be read: %s", reason(err))
 	}
-	for _, t := range troubles {
+	for _, t := range problems {
 		v.notice("Strays may be missing: %s %s", t.Topic, t.What)
 	}
-	for _, s := range strays[:min(len(strays), pageSize)] {
-		b.StrayRows = append(b.StrayRows, strayRow{s, time.UnixMilli(s.TimestampMs), read(s.Key, "", previewBytes), read(s.Value, "", previewBytes)})
+	for _, s := range lateWrites[:min(len(lateWrites), pageSize)] {
+		b.StrayRows = append(b.StrayRows, lateWriteRow{s, time.UnixMilli(s.TimestampMs), read(s.Key, "", previewBytes), read(s.Value, "", previewBytes)})
 	}
 }

@@ -142,11 +142,11 @@ type pager struct {
 	headers map[string]columnHeader
 }
 
-// cut returns the part of a list that a request asks for.
-func cut[T any](v *visit, all []T) ([]T, pager) { return cutBy(v, "from", all) }
+// paginate returns the page of a list that a request asks for.
+func paginate[T any](v *visit, all []T) ([]T, pager) { return paginateBy(v, "from", all) }
 
-// cutBy is cut for a page with several lists, each of which has its own query parameter.
-func cutBy[T any](v *visit, parameter string, all []T) ([]T, pager) {
+// paginateBy is paginate for a page with several lists, each of which has its own query parameter.
+func paginateBy[T any](v *visit, parameter string, all []T) ([]T, pager) {
 	at, _ := strconv.Atoi(v.FormValue(parameter)) // 0 if it is no number
 	if at < 0 || at >= len(all) {
 		at = 0

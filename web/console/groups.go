@@ -128,7 +128,7 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 		req.Groups = append(req.Groups, one)
 	}
 	found := map[string]map[partition]place{}
-	unanswered := len(groups)
+	outstanding := len(groups)
 	add := func(group, topic string, id int32, at place) {
 		if at.Offset < 0 {
 			return
@@ -140,7 +140,7 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 	}
 	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.OffsetFetchResponse) {
 		for _, g := range resp.Groups {
-			unanswered, err = unanswered-1, cmp.Or(err, failed(g.ErrorCode, nil))
+			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
 					err = cmp.Or(err, failed(p.ErrorCode, nil))
@@ -151,7 +151,7 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 	})
 	askAll(v, shareBrokers, func(id int32) kmsg.Request { return shares[id] }, func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		for _, g := range resp.Groups {
-			unanswered, err = unanswered-1, cmp.Or(err, failed(g.ErrorCode, nil))
+			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
 					err = cmp.Or(err, failed(p.ErrorCode, nil))
@@ -160,7 +160,7 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 			}
 		}
 	})
-	if unanswered > 0 {
+	if outstanding > 0 {
 		err = cmp.Or(err, errors.New("The group’s offsets are unknown now."))
 	}
 	return found, err

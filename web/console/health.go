@@ -60,8 +60,8 @@ func (v *visit) worst(t *metadata.Topic) string {
 	return severity[found]
 }
 
-// troubled is a partition that is not well.
-type troubled struct {
+// unhealthyPartition is a partition that is not healthy.
+type unhealthyPartition struct {
 	partition
 	*metadata.Partition
 	State status
@@ -69,7 +69,7 @@ type troubled struct {
 }
 
 // Missing are the replicas that are not in sync.
-func (t troubled) Missing() []int32 {
+func (t unhealthyPartition) Missing() []int32 {
 	var out []int32
 	for _, id := range t.Replicas {
 		if !slices.Contains(t.ISR, id) {
@@ -79,17 +79,17 @@ func (t troubled) Missing() []int32 {
 	return out
 }
 
-// trouble lists the partitions that are not well, the worst first.
-func (v *visit) trouble(topics []*metadata.Topic) []troubled {
-	var found []troubled
+// unhealthyPartitions lists the partitions that are not healthy, the worst first.
+func (v *visit) unhealthyPartitions(topics []*metadata.Topic) []unhealthyPartition {
+	var found []unhealthyPartition
 	for _, t := range topics {
 		least := v.minInSync(t)
 		for id, p := range t.Partitions {
 			if s := state(p, least); s != healthy {
-				found = append(found, troubled{partition{t.Name, int32(id)}, p, statusOf(s), slices.Index(severity, s)})
+				found = append(found, unhealthyPartition{partition{t.Name, int32(id)}, p, statusOf(s), slices.Index(severity, s)})
 			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b troubled) int { return a.rank - b.rank })
+	slices.SortStableFunc(found, func(a, b unhealthyPartition) int { return a.rank - b.rank })
 	return found
 }

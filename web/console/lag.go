@@ -140,7 +140,7 @@ func (v *visit) timeUnread(rows []groupRow) {
 			positions = append(positions, l.firstUnread())
 		}
 	}
-	ctx, cancel := context.WithTimeout(v.Context(), glance)
+	ctx, cancel := context.WithTimeout(v.Context(), graphTimeout)
 	defer cancel()
 	found := v.cluster().Unread(ctx, positions)
 	for i, g := range rows {

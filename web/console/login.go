@@ -193,7 +193,7 @@ func (s *Site) stamp(user string) string {
 // serveLogin serves the pages that need no login.
 func (s *Site) serveLogin(w http.ResponseWriter, r *http.Request) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none is no loopback address
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), brokerTimeout)
 	defer cancel()
 	v := &visit{Request: r.WithContext(ctx), site: s, img: s.o.Cluster.Image(), who: Viewer{Principal: auth.Anonymous, Address: from.Addr().Unmap().WithZone("")}}
 	const mostForm = 16 << 10

@@ -43,7 +43,7 @@ func (g *guest) do(method, path, form string, header ...string) *httptest.Respon
 
 func TestLinkOfThisMachineServesNobodyElse(t *testing.T) {
 	s, told := newWorld(t, 1).site(), ""
-	s.o.Policy, s.o.Logins = splitDoor(Door{Links: LinksFromThisMachine, Operator: auth.User("admin"), Tell: func(path string) { told = path }})
+	s.o.Policy, s.o.Logins = policyAndLogins(Door{Links: LinksFromThisMachine, Operator: auth.User("admin"), Tell: func(path string) { told = path }})
 	here := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
 	here.do("POST", "/ui/login/link", "")
 	secret := strings.TrimPrefix(told, "/ui/login?")
@@ -82,7 +82,7 @@ func TestWhoMayLook(t *testing.T) {
 		{Door{Strangers: true}, "127.0.0.1:1", "localhost", []string{"X-Forwarded-For", "192.0.2.7"}, false},
 		{Door{Strangers: true}, "127.0.0.1:1", "localhost", []string{"Forwarded", "for=192.0.2.7"}, false},
 	} {
-		s.o.Policy, s.o.Logins = splitDoor(c.door)
+		s.o.Policy, s.o.Logins = policyAndLogins(c.door)
 		g := guest{t: t, site: s, host: c.host, remote: c.remote}
 		rec := g.do("GET", "/ui/topics?q=a", "", c.header...)
 		if in := rec.Code == http.StatusOK; in != c.in {
@@ -100,7 +100,7 @@ func TestWhoMayLook(t *testing.T) {
 func TestSessionsChangeAccess(t *testing.T) {
 	s := newWorld(t, 1).site()
 	link, password := "", "first"
-	s.o.Policy, s.o.Logins = splitDoor(Door{
+	s.o.Policy, s.o.Logins = policyAndLogins(Door{
 		Open: true, Logins: true, Operator: auth.Anonymous, Tell: func(path string) { link = path }, Stamp: func(string) string { return password },
 		Login: func(_ context.Context, _ netip.Addr, user, _ string) (auth.Principal, error) {
 			return auth.User(user), nil
@@ -129,7 +129,7 @@ func TestLogin(t *testing.T) {
 	s.o.Now = func() time.Time { return now }
 	s.sessions.now = s.o.Now
 	var told string
-	s.o.Policy, s.o.Logins = splitDoor(Door{Operator: auth.User("admin"), Tell: func(path string) { told = path }, Login: func(_ context.Context, _ netip.Addr, user, password string) (auth.Principal, error) {
+	s.o.Policy, s.o.Logins = policyAndLogins(Door{Operator: auth.User("admin"), Tell: func(path string) { told = path }, Login: func(_ context.Context, _ netip.Addr, user, password string) (auth.Principal, error) {
 		if user != "alice" || password != "right" {
 			return auth.Principal{}, errors.New("wrong")
 		}

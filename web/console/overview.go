@@ -15,7 +15,7 @@ type overviewBody struct {
 	Report                     *findings
 	Brokers, Up, Degraded      int
 	Topics, Partitions, Groups int
-	Trouble                    []troubled
+	Trouble                    []unhealthyPartition
 	TroubleTotal               int
 	// Fullest is the broker whose disks are fullest, nil where nobody told.
 	Fullest *brokerRow
@@ -40,7 +40,7 @@ type CompactionHold struct {
 
 func overview(v *visit) (*view, error) {
 	topics := v.topics()
-	b := &overviewBody{Topics: len(topics), Trouble: v.trouble(topics)}
+	b := &overviewBody{Topics: len(topics), Trouble: v.unhealthyPartitions(topics)}
 	var probing sync.WaitGroup // A bucket that hangs must not use up the time of the other requests.
 	var report *diagnosis.Report
 	if diagnose := v.site.o.Diagnose; diagnose != nil {
@@ -179,7 +179,7 @@ func (v *visit) disks(rows []brokerRow) {
 	})
 }
 
-func listTroubled(v *visit) (*view, error) {
-	rows, p := cut(v, v.trouble(v.topics()))
+func listUnhealthy(v *visit) (*view, error) {
+	rows, p := paginate(v, v.unhealthyPartitions(v.topics()))
 	return &view{template: "partitions", Title: "Unhealthy partitions", Section: "overview", Body: map[string]any{"Rows": rows, "Pager": p}}, nil
 }

@@ -28,7 +28,7 @@ var routes = map[string]page{
 	"GET /ui/brokers":                                           listBrokers,
 	"GET /ui/brokers/{broker}/{$}":                              showBroker,
 	"GET /ui/following":                                         showFollowing,
-	"GET /ui/partitions":                                        listTroubled,
+	"GET /ui/partitions":                                        listUnhealthy,
 	"GET /ui/":                                                  func(*visit) (*view, error) { return nil, errNoPage },
 
 	"GET /ui/topics/{topic}/write":    preparing(writeForm),

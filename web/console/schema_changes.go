@@ -87,12 +87,12 @@ func schemaForm(v *visit) (*view, error) {
 // checkSchema shows the form again, with what the registry has against the draft.
 func checkSchema(v *visit) (*view, error) {
 	d := v.schemaDraft()
-	var answer struct{ Messages []string }
+	var response struct{ Messages []string }
 	request, err := d.request()
 	if err == nil {
-		err = v.registry(http.MethodPost, "/compatibility"+subjectPath(d.Subject)+"/versions?verbose=true", request, &answer)
+		err = v.registry(http.MethodPost, "/compatibility"+subjectPath(d.Subject)+"/versions?verbose=true", request, &response)
 	}
-	if d.Checked, d.Problems = true, registry.Sentences(answer.Messages); err != nil {
+	if d.Checked, d.Problems = true, registry.Sentences(response.Messages); err != nil {
 		d.Problems = []string{reason(err)}
 	}
 	return d.view(), nil

@@ -19,7 +19,7 @@ import (
 // Schemas is the schema registry. node fills it.
 type Schemas interface {
 	// Ask handles a request to the registry's API with the permissions of a viewer.
-	Ask(ctx context.Context, who Viewer, method, path string, body []byte) (status int, answer []byte)
+	Ask(ctx context.Context, who Viewer, method, path string, body []byte) (status int, response []byte)
 	// Schema finds what a record was written with, or nil. It checks no permission: see Options.Decodes.
 	Schema(context.Context, decode.ID) registry.Schema
 	// HasSubject reports whether a subject has a version, regardless of the viewer's permissions.
@@ -96,11 +96,11 @@ func (v *visit) registry(method, path string, request, into any) error {
 	case status == http.StatusForbidden:
 		return &failure{status, "Your ACLs on the topic _schemas, or on _schemas/SUBJECT, do not allow this."}
 	}
-	var refused struct{ Message string }
-	if json.Unmarshal(body, &refused) != nil || refused.Message == "" {
-		refused.Message = "The schema registry responded with " + strconv.Itoa(status) + "."
+	var rejection struct{ Message string }
+	if json.Unmarshal(body, &rejection) != nil || rejection.Message == "" {
+		rejection.Message = "The schema registry responded with " + strconv.Itoa(status) + "."
 	}
-	return &failure{status, refused.Message}
+	return &failure{status, rejection.Message}
 }
 
 // listSchemas lists subjects with their newest versions.

@@ -104,7 +104,7 @@ type Site struct {
 // New returns the pages, to be served at /ui and below. The path / redirects there.
 func New(o Options) *Site {
 	if o.Policy == nil {
-		o.Policy, o.Logins = splitDoor(o.Door)
+		o.Policy, o.Logins = policyAndLogins(o.Door)
 	}
 	s := &Site{o: o, searches: make(chan struct{}, mostSearches), viewers: make(chan struct{}, mostViewers), sessions: newSessions(o.Now)}
 	if o.Bucket != nil {
@@ -202,7 +202,7 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.handler.ServeHTTP(w, r)
 }
 
-func (s *Site) serve(p page) http.HandlerFunc { return s.serveWithin(patience, p) }
+func (s *Site) serve(p page) http.HandlerFunc { return s.serveWithin(brokerTimeout, p) }
 
 func (s *Site) serveWithin(limit time.Duration, p page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -53,7 +53,7 @@ type lookup[T any] struct {
 // mostSorted is the usual lookup.mostRows.
 const mostSorted = 5000
 
-// sortedPage sorts a list as the request asks, and returns a page of it as cutBy does.
+// sortedPage sorts a list as the request asks, and returns a page of it as paginateBy does.
 func sortedPage[T any](v *visit, parameter string, rows []T, keys []sortKey[T], lookups ...lookup[T]) ([]T, pager) {
 	order := v.listOrder(parameter)
 	var forPage []lookup[T]
@@ -67,7 +67,7 @@ func sortedPage[T any](v *visit, parameter string, rows []T, keys []sortKey[T], 
 	for _, key := range keys {
 		order.addColumn(key.sortColumn, rows, func(i, j int) bool { return key.less(&rows[i], &rows[j]) })
 	}
-	page, p := cutBy(v, parameter, rows)
+	page, p := paginateBy(v, parameter, rows)
 	for _, l := range forPage {
 		l.fill(page)
 	}

@@ -43,8 +43,8 @@ type Cluster interface {
 	Failures(ctx context.Context, who Viewer, broker int32, after int64) ([]Failure, error)
 }
 
-// patience is how long a page waits for brokers. One that hangs is named on the page.
-const patience = 5 * time.Second
+// brokerTimeout is how long a page waits for brokers. The page names a broker that hangs.
+const brokerTimeout = 5 * time.Second
 
 // visit is one request of a viewer.
 type visit struct {

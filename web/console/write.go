@@ -127,7 +127,7 @@ func (v *visit) write(to partition, r protocol.Record) (int64, error) {
 	p.Partition = to.ID
 	p.Records = protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: v.site.o.Now().UnixMilli()}, []protocol.Record{r})
 	t.Topic, t.Partitions = to.Topic, append(t.Partitions, p)
-	req.Version, req.Acks, req.TimeoutMillis, req.Topics = 9, -1, int32(patience.Milliseconds()), append(req.Topics, t)
+	req.Version, req.Acks, req.TimeoutMillis, req.Topics = 9, -1, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
 	resp, err := ask[*kmsg.ProduceResponse](v, leader, req)
 	if err != nil {
 		return 0, err

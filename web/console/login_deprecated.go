@@ -47,6 +47,6 @@ func (d *Door) policy() Policy {
 	}}
 }
 
-func splitDoor(d Door) (func() Policy, Logins) {
+func policyAndLogins(d Door) (func() Policy, Logins) {
 	return d.policy, Logins{Check: d.Login, Mechanisms: d.Mechanisms, Stamp: d.Stamp, Operator: d.Operator, Tell: d.Tell}
 }

@@ -16,7 +16,7 @@ func (v *Verdict) Problems(number int32) ([]string, error) {
 	if number > 0 {
 		old := v.of.history.find(number)
 		if old == nil || old.Deleted {
-			return nil, refuse(VersionNotFound, "Version %d not found.", number)
+			return nil, reject(VersionNotFound, "Version %d not found.", number)
 		}
 		olds = []*Version{old}
 	}

@@ -13,13 +13,13 @@ func (s *State) DeleteSubject(subject string, permanent, again bool) ([]int32, [
 	live := h.live()
 	switch {
 	case h == nil && !again:
-		return nil, nil, refuse(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
+		return nil, nil, reject(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
 	case h == nil:
 		return numbers, nil, nil
 	case !permanent && len(live) == 0 && !again:
-		return nil, nil, refuse(SubjectSoftDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete permanently", shorten(subject))
+		return nil, nil, reject(SubjectSoftDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete permanently", shorten(subject))
 	case permanent && len(live) > 0:
-		return nil, nil, refuse(SubjectNotSoftDeleted, "Subject '%s' was not deleted first before being permanently deleted", shorten(subject))
+		return nil, nil, reject(SubjectNotSoftDeleted, "Subject '%s' was not deleted first before being permanently deleted", shorten(subject))
 	}
 	if err := s.writable(subject); err != nil {
 		return nil, nil, err
@@ -61,12 +61,12 @@ func (s *State) settingsGone(subject string) (out []Record) {
 func (s *State) DeleteVersion(subject string, number int32, permanent, again bool) (int32, []Record, error) {
 	h := s.subjects[subject]
 	if h == nil && !again {
-		return 0, nil, refuse(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
+		return 0, nil, reject(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
 	}
 	if number == Latest {
 		live := h.live()
 		if len(live) == 0 {
-			return 0, nil, refuse(VersionNotFound, "Version %d not found.", number)
+			return 0, nil, reject(VersionNotFound, "Version %d not found.", number)
 		}
 		number = live[len(live)-1].Number
 	}
@@ -75,13 +75,13 @@ func (s *State) DeleteVersion(subject string, number int32, permanent, again boo
 	case v == nil && again:
 		return number, nil, nil
 	case v == nil:
-		return 0, nil, refuse(VersionNotFound, "Version %d not found.", number)
+		return 0, nil, reject(VersionNotFound, "Version %d not found.", number)
 	case v.Deleted && !permanent && again:
 		return number, nil, nil
 	case v.Deleted && !permanent:
-		return 0, nil, refuse(VersionSoftDeleted, "Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", shorten(subject), number)
+		return 0, nil, reject(VersionSoftDeleted, "Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", shorten(subject), number)
 	case !v.Deleted && permanent:
-		return 0, nil, refuse(VersionNotSoftDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted", shorten(subject), number)
+		return 0, nil, reject(VersionNotSoftDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted", shorten(subject), number)
 	}
 	if err := s.writable(subject); err != nil {
 		return 0, nil, err
@@ -104,7 +104,7 @@ func (s *State) DeleteVersion(subject string, number int32, permanent, again boo
 // DeleteContext forgets a context in which nothing is left.
 func (s *State) DeleteContext(name string) ([]Record, error) {
 	if len(s.within(":"+name+":")) > 0 {
-		return nil, refuse(ContextNotEmpty, "Context %s is not empty", shorten(name))
+		return nil, reject(ContextNotEmpty, "Context %s is not empty", shorten(name))
 	}
 	if !s.created[name] {
 		return nil, nil

@@ -53,6 +53,6 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-func refuse(code Code, format string, args ...any) error {
+func reject(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }

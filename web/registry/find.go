@@ -25,9 +25,9 @@ func (v *Verdict) Find(deleted bool) *Version {
 // registered is the version that a registration asks for, or nil if it has to be made. outdated is a version that it would get
 // but for the defaults and overrides.
 func (v *Verdict) registered() (found, outdated *Version) {
-	found = v.findToRegister(func(old *Version) bool { return v.answers(old) && v.hasSettings(old) })
+	found = v.findToRegister(func(old *Version) bool { return v.matches(old) && v.hasSettings(old) })
 	if found == nil {
-		if found = v.findToRegister(v.answers); found == nil {
+		if found = v.findToRegister(v.matches); found == nil {
 			found = v.equivalentToRegister()
 		}
 		if found == nil || v.needsSettings(found) {
@@ -35,7 +35,7 @@ func (v *Verdict) registered() (found, outdated *Version) {
 		}
 	}
 	if v.of.draft.IgnoresReturnedRules {
-		found = v.unencrypted(found, v.answers)
+		found = v.unencrypted(found, v.matches)
 	}
 	return found, nil
 }
@@ -155,8 +155,8 @@ func (v *Verdict) hasMeaning(old *Version) bool {
 	return f.canonical == v.ownFingerprint().canonical
 }
 
-// answers says whether a version with the draft's schema is the one that a registration asks for.
-func (v *Verdict) answers(old *Version) bool {
+// matches reports whether a version with the draft's schema is the version that a registration asks for.
+func (v *Verdict) matches(old *Version) bool {
 	d := &v.of.draft
 	numbered := old.Metadata.property(versionProperty) != ""
 	switch {

@@ -13,7 +13,7 @@ func (v *Verdict) findEquivalent(counts func(*Version) bool) *Version {
 
 // equivalentToRegister keeps a producer's older schema from becoming the latest.
 func (v *Verdict) equivalentToRegister() *Version {
-	found := v.unlessRepeatable(v.findEquivalent(v.answers))
+	found := v.unlessRepeatable(v.findEquivalent(v.matches))
 	if found == nil || v.of.draft.ID >= 0 {
 		return nil
 	}

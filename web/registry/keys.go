@@ -105,7 +105,7 @@ func (s *Keys) KEK(name string, deleted bool) (KEK, error) {
 	if k, ok := s.keks[name]; ok && (deleted || !k.Deleted) {
 		return k, nil
 	}
-	return KEK{}, refuse(KeyNotFound, "Key '%s' not found", shorten(name))
+	return KEK{}, reject(KeyNotFound, "Key '%s' not found", shorten(name))
 }
 
 // Subjects lists those that have a DEK under a KEK.
@@ -128,7 +128,7 @@ func (s *Keys) DEKs(series DEKSeries, version int32, deleted bool) ([]DEK, error
 	all = slices.DeleteFunc(all, func(d DEK) bool { return d.Deleted && !deleted || version > 0 && d.Version != version })
 	switch {
 	case len(all) == 0:
-		return nil, refuse(KeyNotFound, "Key '%s' not found", shorten(series.Subject))
+		return nil, reject(KeyNotFound, "Key '%s' not found", shorten(series.Subject))
 	case version == Latest:
 		return all[len(all)-1:], nil
 	}
@@ -138,7 +138,7 @@ func (s *Keys) DEKs(series DEKSeries, version int32, deleted bool) ([]DEK, error
 // CreateKEK adds a KEK, or brings back a deleted one that names the same key.
 func (s *Keys) CreateKEK(k KEK) ([]Record, error) {
 	if old, ok := s.keks[k.Name]; ok && (!old.Deleted || old.KMSType != k.KMSType || old.KMSKeyID != k.KMSKeyID) {
-		return nil, refuse(KeyExists, "Key '%s' already exists", k.Name)
+		return nil, reject(KeyExists, "Key '%s' already exists", k.Name)
 	}
 	return k.Put()
 }
@@ -147,9 +147,9 @@ func (s *Keys) CreateKEK(k KEK) ([]Record, error) {
 func (k KEK) Put() ([]Record, error) {
 	switch {
 	case !isName(k.Name, 256) || k.KMSType == "" || k.KMSKeyID == "":
-		return nil, refuse(InvalidKey, "A key needs a kmsType, a kmsKeyId, and a name of letters, digits, '_' and '-'")
+		return nil, reject(InvalidKey, "A key needs a kmsType, a kmsKeyId, and a name of letters, digits, '_' and '-'")
 	case k.Shared:
-		return nil, refuse(InvalidKey, "A key cannot be shared: this registry calls no key service, so clients need access to it")
+		return nil, reject(InvalidKey, "A key cannot be shared: this registry calls no key service, so clients need access to it")
 	}
 	return []Record{k.record()}, nil
 }
@@ -161,10 +161,10 @@ func (s *Keys) CreateDEK(d DEK) ([]Record, error) {
 		return nil, err
 	}
 	if d.Subject == "" || !readable(d.Subject) || d.Material == "" || d.Version < 1 || !slices.Contains(algorithms, d.Algorithm) {
-		return nil, refuse(InvalidKey, "A key needs a subject, encryptedKeyMaterial, a version from 1 on, and one of the algorithms %s", join(algorithms))
+		return nil, reject(InvalidKey, "A key needs a subject, encryptedKeyMaterial, a version from 1 on, and one of the algorithms %s", join(algorithms))
 	}
 	if old, ok := s.deks[d.DEKSeries][d.Version]; ok && (!old.Deleted || old.Material != d.Material) {
-		return nil, refuse(KeyExists, "Key '%s' already exists", shorten(d.Subject))
+		return nil, reject(KeyExists, "Key '%s' already exists", shorten(d.Subject))
 	}
 	return []Record{d.record()}, nil
 }
@@ -185,7 +185,7 @@ func (how Removal) apply(r Record, wasDeleted bool) (Record, error) {
 	case how != PermanentDelete:
 		return r, nil
 	case !wasDeleted:
-		return r, refuse(KeyNotSoftDeleted, "The key was not deleted first before being permanently deleted")
+		return r, reject(KeyNotSoftDeleted, "The key was not deleted first before being permanently deleted")
 	}
 	return Record{Key: r.Key}, nil
 }
@@ -197,7 +197,7 @@ func (s *Keys) RemoveKEK(name string, how Removal) ([]Record, error) {
 		return nil, err
 	}
 	if how != Undelete && len(s.Subjects(name, how == PermanentDelete)) > 0 {
-		return nil, refuse(KeyInUse, "One or more references exist to the key '%s'", name)
+		return nil, reject(KeyInUse, "One or more references exist to the key '%s'", name)
 	}
 	was := k.Deleted
 	k.Deleted = how != Undelete
@@ -212,7 +212,7 @@ func (s *Keys) RemoveDEKs(series DEKSeries, version int32, how Removal) ([]Recor
 		return nil, err
 	}
 	if how == Undelete && s.keks[series.KEK].Deleted {
-		return nil, refuse(KeySoftDeleted, "Key '%s' must be undeleted first", series.KEK)
+		return nil, reject(KeySoftDeleted, "Key '%s' must be undeleted first", series.KEK)
 	}
 	records := make([]Record, len(all))
 	for i, d := range all {

@@ -11,7 +11,7 @@ import (
 func (v *Verdict) checkMigrations() error {
 	d := &v.of.draft
 	if d.Deleted && !d.Force && v.of.migratesBetween(0, cmp.Or(max(0, d.Number), v.of.next())) {
-		return refuse(NotPermitted, "Consumers would not run the migration rules of subject %s on the records of this schema. "+
+		return reject(NotPermitted, "Consumers would not run the migration rules of subject %s on the records of this schema. "+
 			"Produce those records again, or use force=true if they need none of the rules", shorten(d.Subject))
 	}
 	if d.Force || d.ID >= 0 || !d.RuleSet.migrates() {
@@ -28,7 +28,7 @@ func (v *Verdict) checkMigrations() error {
 			if slices.ContainsFunc(old.RuleSet.MigrationRules, func(other Rule) bool {
 				return sameRules(&RuleSet{MigrationRules: []Rule{rule}}, &RuleSet{MigrationRules: []Rule{other}})
 			}) {
-				return refuse(NotPermitted, "Version %d has this schema and the migration rule %q, which consumers would run twice. "+
+				return reject(NotPermitted, "Version %d has this schema and the migration rule %q, which consumers would run twice. "+
 					"Leave the rule out, or use force=true", old.Number, shorten(rule.Name))
 			}
 		}

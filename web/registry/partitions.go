@@ -95,7 +95,7 @@ func (s *State) conflictsBetweenPartitions() (n int) {
 func (s *State) onlyInPartitionZero(v *Version) error {
 	for i, p := range s.others {
 		if other := p.at(v.place()); other != nil && other.sameSchema(v) {
-			return refuse(NotPermitted, "Version %d of subject %s is also in partition %d of the topic _schemas, to which the registry does not write. "+
+			return reject(NotPermitted, "Version %d of subject %s is also in partition %d of the topic _schemas, to which the registry does not write. "+
 				"Produce a tombstone for its key to that partition first", v.Number, shorten(v.Subject), i+1)
 		}
 	}

@@ -21,7 +21,7 @@ const (
 func (s *State) Versions(subject string, which Which) ([]*Version, error) {
 	h := s.subjects[subject]
 	if h == nil || which == Live && len(h.live()) == 0 {
-		return nil, refuse(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
+		return nil, reject(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
 	}
 	return h.those(which), nil
 }
@@ -63,7 +63,7 @@ func (s *State) VersionAmong(subject string, number int32, deleted bool, accepts
 	if _, err := s.Versions(subject, which); err != nil {
 		return nil, err
 	}
-	return nil, refuse(VersionNotFound, "Version %d not found.", number)
+	return nil, reject(VersionNotFound, "Version %d not found.", number)
 }
 
 func (s *State) versionIn(subject string, number int32, which Which) *Version {

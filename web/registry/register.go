@@ -189,7 +189,7 @@ func (v *Verdict) parseDraft() (Schema, error) {
 	if last := v.of.history.latest(); d.PropagateTags && last != nil {
 		old, err := v.parse(last)
 		if err != nil {
-			return nil, refuse(InvalidSchema, "The tags of version %d cannot be read: %v", last.Number, err)
+			return nil, reject(InvalidSchema, "The tags of version %d cannot be read: %v", last.Number, err)
 		}
 		changes = append(inheritedTags(old), changes...)
 	}
@@ -208,7 +208,7 @@ func (v *Verdict) invalid(err error) error {
 	if errors.As(err, &own) {
 		return err
 	}
-	return refuse(InvalidSchema, "Invalid schema of type %s, details: %v%s", shorten(v.content.Type), err, v.content.likelyType())
+	return reject(InvalidSchema, "Invalid schema of type %s, details: %v%s", shorten(v.content.Type), err, v.content.likelyType())
 }
 
 // likelyType is a hint for who has left the type out, and so has said Avro.
@@ -247,11 +247,11 @@ func (c *Case) permit() error {
 	context, _ := SplitSubject(d.Subject)
 	switch {
 	case c.mode.readOnly():
-		return refuse(NotPermitted, "Subject %s in context %s is in read-only mode", shorten(d.Subject), context)
+		return reject(NotPermitted, "Subject %s in context %s is in read-only mode", shorten(d.Subject), context)
 	case d.ID >= 0 && c.mode != Import:
-		return refuse(NotPermitted, "Subject %s in context %s is not in import mode", shorten(d.Subject), context)
+		return reject(NotPermitted, "Subject %s in context %s is not in import mode", shorten(d.Subject), context)
 	case d.ID < 0 && c.mode != ReadWrite:
-		return refuse(NotPermitted, "Subject %s in context %s is not in read-write mode", shorten(d.Subject), context)
+		return reject(NotPermitted, "Subject %s in context %s is not in read-write mode", shorten(d.Subject), context)
 	}
 	return checkSubject(d.Subject)
 }
@@ -275,7 +275,7 @@ func (v *Verdict) Plan() (*Version, error) {
 	}
 	problems, err := v.Problems(0)
 	if err == nil && len(problems) > 0 {
-		err = refuse(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]", shorten(d.Subject), join(problems))
+		err = reject(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]", shorten(d.Subject), join(problems))
 	}
 	return nil, err
 }
@@ -320,18 +320,18 @@ func (s *State) Register(v *Verdict) (*Version, []Record, error) {
 	}
 	if d.Number > 0 {
 		if d.Number != made.Number && now.mode != Import {
-			return nil, nil, refuse(InvalidSchema, "Version is not one more than previous version")
+			return nil, nil, reject(InvalidSchema, "Version is not one more than previous version")
 		}
 		made.Number = d.Number
 	}
 	if made.Number < 1 {
-		return nil, nil, refuse(NotPermitted, "Subject %s has no version numbers left", shorten(d.Subject))
+		return nil, nil, reject(NotPermitted, "Subject %s has no version numbers left", shorten(d.Subject))
 	}
 	if err := s.identify(name, made); err != nil {
 		return nil, nil, err
 	}
 	if old := s.inAnyPartition(func(p *State) *Version { return p.at(made.place()) }); old != nil && !old.sameSchema(made) {
-		return nil, nil, refuse(NotPermitted, "Version %d of subject %s exists with id %d, whose records would become unreadable. "+
+		return nil, nil, reject(NotPermitted, "Version %d of subject %s exists with id %d, whose records would become unreadable. "+
 			"Import under another version number or context, or delete that version permanently first", old.Number, shorten(old.Subject), old.ID)
 	}
 	var out []Record
@@ -360,7 +360,7 @@ func (s *State) identify(context string, v *Version) error {
 	c := s.context(context)
 	if v.ID >= 0 {
 		if s.idMeansOther(context, v) {
-			return refuse(NotPermitted, "Overwrite new schema with id %d in context %s is not permitted.", v.ID, context)
+			return reject(NotPermitted, "Overwrite new schema with id %d in context %s is not permitted.", v.ID, context)
 		}
 		return nil
 	}
@@ -374,7 +374,7 @@ func (s *State) identify(context string, v *Version) error {
 	}
 	last := s.lastUsed(context)
 	if last == math.MaxInt32 {
-		return refuse(NotPermitted, "there are no ids left in context %s", context)
+		return reject(NotPermitted, "there are no ids left in context %s", context)
 	}
 	v.ID = last + 1
 	return nil

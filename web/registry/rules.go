@@ -33,7 +33,7 @@ func (s *RuleSet) check() error {
 		return nil
 	}
 	if s.EnableAt != "" && !slices.Contains(environments, s.EnableAt) {
-		return refuse(InvalidRuleSet, "Invalid ruleSet: enableAt is %q, not one of %s", shorten(s.EnableAt), join(environments))
+		return reject(InvalidRuleSet, "Invalid ruleSet: enableAt is %q, not one of %s", shorten(s.EnableAt), join(environments))
 	}
 	named := map[string]bool{}
 	for i, r := range slices.Concat(s.MigrationRules, s.DomainRules, s.EncodingRules) {
@@ -42,10 +42,10 @@ func (s *RuleSet) check() error {
 			modes = migrationModes
 		}
 		if err := r.check(modes); err != nil {
-			return refuse(InvalidRuleSet, "Invalid ruleSet: rule %q: %v", shorten(r.Name), err)
+			return reject(InvalidRuleSet, "Invalid ruleSet: rule %q: %v", shorten(r.Name), err)
 		}
 		if named[r.Name] {
-			return refuse(InvalidRuleSet, "Invalid ruleSet: two rules have the name %q", r.Name)
+			return reject(InvalidRuleSet, "Invalid ruleSet: two rules have the name %q", r.Name)
 		}
 		named[r.Name] = true
 	}

@@ -113,7 +113,7 @@ func levelConfig(l Level) *Config { return &Config{map[string]json.RawMessage{le
 func ParseConfigChange(body []byte) (map[string]json.RawMessage, error) {
 	var change map[string]json.RawMessage
 	if err := json.Unmarshal(body, &change); err != nil || change == nil {
-		return nil, refuse(422, "the settings are not a JSON object")
+		return nil, reject(422, "the settings are not a JSON object")
 	}
 	delete(change, "subject") // is the path's to say
 	// Requests and records have two names for it.
@@ -124,7 +124,7 @@ func ParseConfigChange(body []byte) (map[string]json.RawMessage, error) {
 	if raw, ok := change[levelKey]; ok && !isNull(raw) {
 		var text string
 		if err := json.Unmarshal(raw, &text); err != nil || !slices.Contains(levels, Level(strings.ToUpper(text))) {
-			return nil, refuse(InvalidLevel, "Invalid compatibility level %s: it is one of %s", shorten(string(raw)), join(levels))
+			return nil, reject(InvalidLevel, "Invalid compatibility level %s: it is one of %s", shorten(string(raw)), join(levels))
 		}
 		change[levelKey] = encode(strings.ToUpper(text))
 	}
@@ -132,7 +132,7 @@ func ParseConfigChange(body []byte) (map[string]json.RawMessage, error) {
 	maps.DeleteFunc(set, func(_ string, raw json.RawMessage) bool { return isNull(raw) })
 	var v ConfigView
 	if err := json.Unmarshal(encode(set), &v); err != nil {
-		return nil, refuse(422, "the settings cannot be read: %v", err)
+		return nil, reject(422, "the settings cannot be read: %v", err)
 	}
 	return change, cmp.Or(v.DefaultRuleSet.check(), v.OverrideRuleSet.check())
 }
@@ -238,7 +238,7 @@ func (s *State) ModeInScope(subject string) Mode {
 func (s *State) writable(subject string) error {
 	if s.ModeInScope(subject).readOnly() {
 		context, _ := SplitSubject(subject)
-		return refuse(NotPermitted, "Subject %s in context %s is in read-only mode", shorten(subject), context)
+		return reject(NotPermitted, "Subject %s in context %s is in read-only mode", shorten(subject), context)
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func (s *State) SetConfig(subject string, change map[string]json.RawMessage) (*C
 		return nil, nil, err
 	}
 	if !readable(subject) {
-		return nil, nil, refuse(InvalidSubject, "%q cannot be a subject", shorten(subject))
+		return nil, nil, reject(InvalidSubject, "%q cannot be a subject", shorten(subject))
 	}
 	fields := map[string]json.RawMessage{}
 	if old := s.configs[subject]; old != nil {
@@ -273,7 +273,7 @@ func (s *State) SetConfig(subject string, change map[string]json.RawMessage) (*C
 func (s *State) DeleteConfig(subject string) (*Config, []Record, error) {
 	old := s.Config(subject)
 	if old == nil {
-		return nil, nil, refuse(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
+		return nil, nil, reject(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
 	}
 	if err := s.writable(subject); err != nil {
 		return nil, nil, err
@@ -288,7 +288,7 @@ func (s *State) DeleteConfig(subject string) (*Config, []Record, error) {
 func ParseMode(text string) (Mode, error) {
 	m := Mode(strings.ToUpper(text))
 	if !slices.Contains(modes, m) {
-		return "", refuse(InvalidMode, "Invalid mode %q: it is one of %s", shorten(text), join(modes))
+		return "", reject(InvalidMode, "Invalid mode %q: it is one of %s", shorten(text), join(modes))
 	}
 	return m, nil
 }
@@ -296,14 +296,14 @@ func ParseMode(text string) (Mode, error) {
 // SetMode changes the mode. Schemas are imported where there are none, unless forced.
 func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error) {
 	if !readable(subject) {
-		return nil, refuse(InvalidSubject, "%q cannot be a subject", shorten(subject))
+		return nil, reject(InvalidSubject, "%q cannot be a subject", shorten(subject))
 	}
 	var out []Record
 	if mode == Import && s.ModeInScope(subject) != Import && !force {
 		for _, name := range s.within(subject) {
 			for _, v := range slices.Backward(s.subjects[name].all()) {
 				if !v.Deleted {
-					return nil, refuse(NotPermitted, "Cannot import since found existing subjects")
+					return nil, reject(NotPermitted, "Cannot import since found existing subjects")
 				}
 				if err := s.unreferenced(v, true, name); err != nil {
 					return nil, err
@@ -327,7 +327,7 @@ func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error)
 func (s *State) DeleteMode(subject string, all bool) (Mode, []Record, error) {
 	old := s.modes[subject]
 	if old == "" && !all {
-		return "", nil, refuse(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
+		return "", nil, reject(SubjectNotFound, "Subject '%s' not found.", shorten(subject))
 	}
 	var out []Record
 	for _, name := range slices.Sorted(maps.Keys(s.modes)) {

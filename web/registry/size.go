@@ -18,7 +18,7 @@ func (d *Draft) checkSize() error {
 	}
 	// Clients know SchemaTooLarge for Avro, and InvalidSchema for the other formats.
 	if size, limit := measureAvro(d.Text), max(mostTextBytes, d.MaxAvroBytes); size > limit {
-		return refuse(SchemaTooLarge, "The schema is too large: it has %d bytes without whitespace and comments; %d are allowed", size, limit)
+		return reject(SchemaTooLarge, "The schema is too large: it has %d bytes without whitespace and comments; %d are allowed", size, limit)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (s *State) sourceOf(v *Version, above map[*Version]bool) (*Source, error) {
 		return source, nil
 	}
 	if above[v] || len(above) > mostSources {
-		return nil, refuse(InvalidSchema, "Subject %s, version %d refers to itself", shorten(v.Subject), v.Number)
+		return nil, reject(InvalidSchema, "Subject %s, version %d refers to itself", shorten(v.Subject), v.Number)
 	}
 	above[v] = true
 	defer delete(above, v)
@@ -67,7 +67,7 @@ func (s *State) references(context string, refs []Ref) ([]Reference, error) {
 		return true
 	}
 	if !count(out) {
-		return nil, refuse(InvalidSchema, "the schema refers to more than %d others, or to more than %d bytes of them", mostSources, mostSourceBytes)
+		return nil, reject(InvalidSchema, "the schema refers to more than %d others, or to more than %d bytes of them", mostSources, mostSourceBytes)
 	}
 	return out, nil
 }
@@ -77,13 +77,13 @@ func (s *State) referencesOf(context string, from *Version, refs []Ref, above ma
 		return nil, nil
 	}
 	if len(refs) > mostSources {
-		return nil, refuse(InvalidSchema, "the schema refers to more than %d others", mostSources)
+		return nil, reject(InvalidSchema, "the schema refers to more than %d others", mostSources)
 	}
 	out := make([]Reference, len(refs))
 	for i, r := range refs {
 		v := s.referenced(place{JoinSubject(context, r.Subject), r.Version}, from)
 		if v == nil {
-			return nil, refuse(InvalidSchema, "the schema refers to subject %q, version %d, which does not exist", shorten(r.Subject), r.Version)
+			return nil, reject(InvalidSchema, "the schema refers to subject %q, version %d, which does not exist", shorten(r.Subject), r.Version)
 		}
 		source, err := s.sourceOf(v, above)
 		if err != nil {
@@ -126,7 +126,7 @@ func (s *State) latestOf(context string, refs []Ref) ([]Ref, error) {
 		switch {
 		case r.Version != Latest:
 		case len(live) == 0:
-			return nil, refuse(InvalidSchema, "the schema refers to subject %q, which has no version", shorten(r.Subject))
+			return nil, reject(InvalidSchema, "the schema refers to subject %q, which has no version", shorten(r.Subject))
 		default:
 			r.Version = live[len(live)-1].Number
 		}
@@ -152,7 +152,7 @@ func (s *State) referredBy(v *Version, deleted bool) (out []*Version) {
 func (s *State) unreferenced(v *Version, deleted bool, but string) error {
 	for _, by := range s.referredBy(v, deleted) {
 		if by.Subject != but {
-			return refuse(ReferenceExists, "One or more references exist to the schema of subject %s, version %d. The version's path /referencedby lists them",
+			return reject(ReferenceExists, "One or more references exist to the schema of subject %s, version %d. The version's path /referencedby lists them",
 				shorten(v.Subject), v.Number)
 		}
 	}

@@ -78,7 +78,7 @@ func readable(name string) bool {
 func checkSubject(subject string) error {
 	context, name := SplitSubject(subject)
 	if name == "" || name == "__GLOBAL" || name == "__EMPTY" || context == globalContext || !readable(subject) {
-		return refuse(InvalidSubject, "%q cannot be a subject", shorten(subject))
+		return reject(InvalidSubject, "%q cannot be a subject", shorten(subject))
 	}
 	return nil
 }

@@ -60,15 +60,15 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 
 // twinsOf lists the indexes of the schemas that are the same as s. Each alternative of a oneOf asks for them.
 func (c *comparison) twinsOf(s *js.Schema, among []*js.Schema) []int {
-	question := [2]*js.Schema{s, among[0]}
-	found, known := c.twins[question]
+	pair := [2]*js.Schema{s, among[0]}
+	found, known := c.twins[pair]
 	if !known {
 		for i, other := range among {
 			if c.same(other, s) {
 				found = append(found, i)
 			}
 		}
-		c.twins[question] = found
+		c.twins[pair] = found
 	}
 	return found
 }

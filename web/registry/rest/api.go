@@ -153,8 +153,8 @@ func splitContext(path []string) (context string, rest []string, err error) {
 	return context, path[2:], nil
 }
 
-// answer has the function of the path called.
-func (a *api) answer(ctx context.Context, c *call, run func(context.Context, change) (any, error)) (any, error) {
+// dispatch calls the function that serves the call's path.
+func (a *api) dispatch(ctx context.Context, c *call, run func(context.Context, change) (any, error)) (any, error) {
 	if c.Validation != nil {
 		return serveValidation(ctx, &request{call: c, run: run})
 	}
@@ -265,8 +265,8 @@ func (a *api) worker(ctx context.Context) (done func(), err error) {
 
 var _ runtime.Shard = (*Shard)(nil)
 
-// isRefusal says that an error is an answer: asking again would bring the same.
-func isRefusal(err error) bool {
+// isRejection reports whether an error is the registry's final response, which a retry would not change.
+func isRejection(err error) bool {
 	var own *registry.Error
 	return errors.As(err, &own)
 }

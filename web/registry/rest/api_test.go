@@ -36,10 +36,10 @@ func ask(t testing.TB, a *api, run func(context.Context, change) (any, error), m
 	path, query, _ := strings.Cut(target, "?")
 	parts, err := splitPath(path)
 	if err != nil {
-		return refusal(http.StatusBadRequest, err.Error())
+		return rejection(http.StatusBadRequest, err.Error())
 	}
 	values, _ := url.ParseQuery(query)
-	r, err := finish(a.answer(t.Context(), &call{Method: method, Path: parts, Query: values, Body: []byte(body)}, run))
+	r, err := finish(a.dispatch(t.Context(), &call{Method: method, Path: parts, Query: values, Body: []byte(body)}, run))
 	if err != nil {
 		t.Errorf("%s %s with %q has no answer: %v", method, target, body, err)
 	}

@@ -10,17 +10,17 @@ import (
 
 // Ask handles a request, whose path may have a query, for a user who is already identified: the
 // viewer of a page. The viewer's permissions apply.
-func (s *Server) Ask(ctx context.Context, who webaccess.Client, method, path string, body []byte) (status int, answer []byte) {
+func (s *Server) Ask(ctx context.Context, who webaccess.Client, method, path string, body []byte) (status int, response []byte) {
 	r, err := http.NewRequestWithContext(ctx, method, path, http.NoBody)
 	if err != nil {
 		return http.StatusBadRequest, nil
 	}
-	c, route, refused := parse(nowhere{}, r)
-	if refused != nil {
-		return refused.Status, refused.Body
+	c, route, rejectedReply := parse(nowhere{}, r)
+	if rejectedReply != nil {
+		return rejectedReply.Status, rejectedReply.Body
 	}
 	if route.changes() { // pages also try reads that the viewer has not asked for
-		defer func() { s.observe(who, route, c, reply{Status: status, Body: answer}) }()
+		defer func() { s.observe(who, route, c, reply{Status: status, Body: response}) }()
 	}
 	if err := s.authorize(who, route, c); err != nil {
 		return http.StatusForbidden, failed(err).Body

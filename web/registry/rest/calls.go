@@ -100,15 +100,15 @@ type calls struct {
 	stop context.CancelFunc
 
 	mu sync.Mutex
-	// settled is the last term of which the other brokers know, as far as this one led.
-	settled term
+	// announced is the last term in which this broker led and that the other brokers know of.
+	announced term
 }
 
 func newCalls(cluster Cluster, api *api, log zerolog.Logger) *calls {
 	s := &calls{Cluster: cluster, api: api, log: log, router: rpc.New(cluster.NodeID, cluster.Forward)}
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.confirmation.work = s.confirmLeadership
-	forwardCall.Handle(s.router, s.answerForwarded)
+	forwardCall.Handle(s.router, s.handleForwarded)
 	return s
 }
 
@@ -120,9 +120,9 @@ type term struct {
 
 // How long a client waits at most for a leader, and the pauses between attempts.
 const (
-	patience   = 20 * time.Second
-	firstPause = 10 * time.Millisecond
-	mostPause  = 300 * time.Millisecond
+	callTimeout = 20 * time.Second
+	firstPause  = 10 * time.Millisecond
+	mostPause   = 300 * time.Millisecond
 )
 
 var (
@@ -132,7 +132,7 @@ var (
 
 // do has a call answered, wherever the leader is now.
 func (s *calls) do(ctx context.Context, c *call) reply {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, kerr.RequestTimedOut)
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, kerr.RequestTimedOut)
 	defer cancel()
 	if failure := s.numberLatest(ctx, c); failure != nil {
 		return *failure
@@ -150,7 +150,7 @@ func (s *calls) do(ctx context.Context, c *call) reply {
 		c.Again = c.Again || !missing && mayBeDone(err)
 		s.log.Debug().Err(err).Str("method", c.Method).Strs("path", c.Path).Msg("asking the schema registry's leader again")
 		if pause.Wait(ctx) != nil {
-			return failed(unanswered(err))
+			return failed(unavailableError(err))
 		}
 	}
 }
@@ -206,7 +206,7 @@ func mayBeDone(err error) bool {
 	return true
 }
 
-func unanswered(err error) error {
+func unavailableError(err error) error {
 	const (
 		timeout  = 50002
 		noLeader = 50004
@@ -242,16 +242,16 @@ func (s *calls) withoutTopic(ctx context.Context, c *call) (reply, error) {
 	if exists, err := s.HasTopic(ctx, false); err != nil || exists {
 		return reply{}, errors.Join(errNoLeader, err)
 	}
-	v, err := s.api.answer(ctx, c, func(_ context.Context, f change) (any, error) {
-		answer, records, err := f(registry.NewState())
+	v, err := s.api.dispatch(ctx, c, func(_ context.Context, f change) (any, error) {
+		response, records, err := f(registry.NewState())
 		if err == nil && len(records) > 0 {
 			err = errNeedsTopic
 		}
-		return answer, err
+		return response, err
 	})
 	if errors.Is(err, errNeedsTopic) {
 		if l := s.Image().Link(); l.Reserves()(Topic) {
-			return finish(nil, refusedByLink(l))
+			return finish(nil, linkError(l))
 		}
 		_, err = s.HasTopic(ctx, true)
 		return reply{}, errors.Join(errNoLeader, err)
@@ -265,7 +265,7 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	if !immutable && s.isReplaced(ctx) {
 		return reply{}, kerr.NotLeaderForPartition
 	}
-	s.settle(ctx)
+	s.announceLeadership(ctx)
 	s.protectIDs(ctx)
 	others, outdated := s.otherPartitions(ctx)
 	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // COMPAT(0.4): an older release rejects requests for other partitions.
@@ -274,10 +274,10 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	if uncertain && errors.Is(outdated, errNoCopy) {
 		c.incomplete = outdated
 	}
-	r, err := finish(s.api.answer(ctx, c, func(ctx context.Context, f change) (any, error) {
+	r, err := finish(s.api.dispatch(ctx, c, func(ctx context.Context, f change) (any, error) {
 		img, f := s.Image(), f.withPartitions(others, outdated)
 		if img.IsShadow(img.Topic(Topic)) {
-			v, err := runtime.Read(ctx, s.Shards, 0, f.readOnly(refusedByLink(img.Link())).handler())
+			v, err := runtime.Read(ctx, s.Shards, 0, f.readOnly(linkError(img.Link())).handler())
 			return v, runtime.InTime(ctx, err)
 		}
 		v, err := s.Shards.Call(ctx, 0, f.afterRestore(img.SchemaIDs()).handler())
@@ -311,9 +311,9 @@ func (s *calls) protectIDs(ctx context.Context) {
 	}
 }
 
-// refusedByLink is the error for a change while the topic is another cluster's. During the
-// switch it is one after which the change is tried again.
-func refusedByLink(l *metadata.Link) error {
+// linkError returns the error for a change while the topic mirrors another cluster. During the cutover, the error is
+// retriable.
+func linkError(l *metadata.Link) error {
 	if l.Switching() {
 		return fmt.Errorf("the link %s is switching: %w", l.Name, kerr.CoordinatorLoadInProgress)
 	}
@@ -323,8 +323,8 @@ func refusedByLink(l *metadata.Link) error {
 	}
 }
 
-// settle makes sure that nobody takes another broker for the leader.
-func (s *calls) settle(ctx context.Context) {
+// announceLeadership makes sure that no broker takes another broker for the leader.
+func (s *calls) announceLeadership(ctx context.Context) {
 	topic := s.Image().Topic(Topic)
 	if topic == nil {
 		return
@@ -333,9 +333,9 @@ func (s *calls) settle(ctx context.Context) {
 	now := term{topic.ID, epoch}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now != s.settled {
+	if now != s.announced {
 		s.Begin(context.WithoutCancel(ctx)) // for all who ask
-		s.settled = now
+		s.announced = now
 		if n := len(topic.Partitions); n > 1 {
 			s.log.Warn().Str("topic", Topic).Int("partitions", n).Msg("the schema registry's topic should have one partition; schemas in the " +
 				"other partitions can be read by id, but are missing from lists and compatibility checks: see docs/schema-registry.md")
@@ -348,7 +348,7 @@ func finish(v any, err error) (reply, error) {
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge):
 		err = &registry.Error{Code: registry.SchemaTooLarge, Message: "The schema is too large for the topic " + Topic + " (max.message.bytes)"}
-	case err != nil && !isRefusal(err):
+	case err != nil && !isRejection(err):
 		return reply{}, err
 	}
 	if err != nil {

@@ -47,7 +47,7 @@ func TestLostAnswerDeletesNoSecondVersion(t *testing.T) {
 		if err := json.Unmarshal(message, &m); err != nil {
 			return nil, err
 		}
-		r, err := finish(s.api.answer(ctx, m.Args, s.run))
+		r, err := finish(s.api.dispatch(ctx, m.Args, s.run))
 		if err != nil {
 			return nil, err
 		}

@@ -210,7 +210,7 @@ func TestOnlyNewDescriptorsGetPlaceholders(t *testing.T) {
 
 		s = newSession(t)
 		c := &call{Method: "POST", Path: []string{"subjects", "s", "versions"}, Body: []byte(descriptor), keepsMaps: true}
-		s.api.answer(t.Context(), c, s.run)
+		s.api.dispatch(t.Context(), c, s.run)
 		s.want("GET /schemas/ids/1", "", 200, "map<", "!Placeholder")
 	}
 }

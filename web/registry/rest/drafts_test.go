@@ -26,7 +26,7 @@ func newSession(t *testing.T) session {
 }
 
 // want sends a request and checks its answer. A part that begins with ! must not be in it.
-func (s session) want(request, body string, status int, parts ...string) (out schemaAnswer) {
+func (s session) want(request, body string, status int, parts ...string) (out schemaResponse) {
 	s.Helper()
 	method, target, _ := strings.Cut(request, " ")
 	r := ask(s, s.api, s.run, method, target, body)

@@ -50,10 +50,10 @@ func (s *calls) there(ctx context.Context, leader int32, c *call) (reply, error)
 	return *out.Results, nil
 }
 
-// answerForwarded responds to another broker, as the leader or not at all.
-func (s *calls) answerForwarded(ctx context.Context, m envelope) (enveloped, error) {
+// handleForwarded responds to another broker, as the leader or not at all.
+func (s *calls) handleForwarded(ctx context.Context, m envelope) (enveloped, error) {
 	if m.Other != nil {
-		r, err := s.answerFromPartition(ctx, m.Other)
+		r, err := s.handlePartitionRequest(ctx, m.Other)
 		return enveloped{&r}, err
 	}
 	c := cmp.Or(m.Args, m.CheckedArgs)
@@ -63,7 +63,7 @@ func (s *calls) answerForwarded(ctx context.Context, m envelope) (enveloped, err
 	if leader, _ := s.Image().Topic(Topic).LeaderOf(0); leader != s.NodeID {
 		return enveloped{}, kerr.NotLeaderForPartition
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, kerr.RequestTimedOut)
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, kerr.RequestTimedOut)
 	defer cancel()
 	r, err := s.here(ctx, c)
 	return enveloped{&r}, err

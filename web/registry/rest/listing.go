@@ -38,7 +38,7 @@ func (m *remainder) of(all []*registry.Version) []*registry.Version {
 }
 
 // listInParts is a list of which the response has only the first part.
-type listInParts []*schemaAnswer
+type listInParts []*schemaResponse
 
 func (l listInParts) firstPart() (reply, error) {
 	out := reply{Status: http.StatusOK, Body: []byte{'['}}

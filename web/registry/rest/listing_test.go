@@ -37,7 +37,7 @@ func TestLargeListIsSentInParts(t *testing.T) {
 				return json.Marshal(enveloped{Results: r})
 			}
 		}
-		r, err := finish(s.api.answer(ctx, m.Args, s.run))
+		r, err := finish(s.api.dispatch(ctx, m.Args, s.run))
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +71,7 @@ func TestLargeListIsSentInParts(t *testing.T) {
 		t.Errorf("a subject that was already sent is deleted: %d bytes, %v; want %d", len(got), err, len(want))
 	}
 
-	betweenParts = func() *reply { return new(refusal(http.StatusForbidden, "denied")) }
+	betweenParts = func() *reply { return new(rejection(http.StatusForbidden, "denied")) }
 	if got, err := list(nil); err == nil || json.Valid(got) {
 		t.Errorf("a list that lacks a part looks complete: %v", err)
 	}

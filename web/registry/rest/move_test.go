@@ -28,7 +28,7 @@ func TestMoveToAnotherRegistry(t *testing.T) {
 
 	to.want("PUT /mode", `{"mode":"IMPORT"}`, 200)
 	to.want("PUT /mode/:.other:", `{"mode":"IMPORT"}`, 200)
-	var entries []schemaAnswer
+	var entries []schemaResponse
 	if err := json.Unmarshal(ask(t, from.api, from.run, http.MethodGet, string(listing[1]), "").Body, &entries); err != nil {
 		t.Fatal(err)
 	}

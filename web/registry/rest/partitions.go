@@ -53,7 +53,7 @@ func (s *calls) otherPartitions(ctx context.Context) ([]*registry.State, error) 
 	if t == nil || len(t.Partitions) <= 1 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience/4) // leaves time to respond without a partition
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/4) // leaves time to respond without a partition
 	defer cancel()
 	states, errs := make([]*registry.State, len(t.Partitions)-1), make([]error, len(t.Partitions)-1)
 	copies, runs := make([]*partitionCopy, len(states)), make([]*taskRun, len(states))
@@ -143,7 +143,7 @@ func (s *calls) askPartition(ctx context.Context, q *partitionRequest) (reply, e
 	return *out.Results, nil
 }
 
-func (s *calls) answerFromPartition(ctx context.Context, q *partitionRequest) (reply, error) {
+func (s *calls) handlePartitionRequest(ctx context.Context, q *partitionRequest) (reply, error) {
 	take := change(func(state *registry.State) (any, []registry.Record, error) {
 		out := snapshot{EndOffset: state.EndOffset}
 		if out.EndOffset != q.EndOffset {

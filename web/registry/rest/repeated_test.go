@@ -24,14 +24,14 @@ const (
 )
 
 // from sends a request with a User-Agent.
-func (s session) from(agent, request, body string) (out schemaAnswer) {
+func (s session) from(agent, request, body string) (out schemaResponse) {
 	s.Helper()
 	method, target, _ := strings.Cut(request, " ")
 	sent := httptest.NewRequest(method, target, nil)
 	sent.Header.Set("User-Agent", agent)
 	c, _, _ := parse(nil, sent)
 	c.Body = []byte(body)
-	if r, err := finish(s.api.answer(s.Context(), c, s.run)); err != nil || r.Status != http.StatusOK || json.Unmarshal(r.Body, &out) != nil {
+	if r, err := finish(s.api.dispatch(s.Context(), c, s.run)); err != nil || r.Status != http.StatusOK || json.Unmarshal(r.Body, &out) != nil {
 		s.Errorf("%s with %s: %s, %v", request, body, r.Body, err)
 	}
 	return out
@@ -78,7 +78,7 @@ func TestRepeatedRequestsWriteNothing(t *testing.T) {
 		}
 		for n := range latest {
 			stored := s.want(fmt.Sprint("GET /subjects/s/versions/", n+1), "", 200)
-			body, _ := json.Marshal(schemaAnswer{Type: stored.Type, Schema: stored.Schema, Metadata: stored.Metadata, RuleSet: stored.RuleSet})
+			body, _ := json.Marshal(schemaResponse{Type: stored.Type, Schema: stored.Schema, Metadata: stored.Metadata, RuleSet: stored.RuleSet})
 			if got := s.from(pick(java, python), "POST /subjects/s?deleted=true", string(body)); got.Version == 0 {
 				r.Fatalf("version %d is not found", n+1)
 			}

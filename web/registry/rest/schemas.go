@@ -15,7 +15,7 @@ const mostSchemas = 1000
 
 func (a *api) listSchemas(ctx context.Context, r *request) (any, error) {
 	prefix := registry.JoinSubject(r.context, r.Query.Get("subjectPrefix"))
-	list, err := lookUp(ctx, r, func(s *registry.State) ([]*schemaAnswer, error) {
+	list, err := lookUp(ctx, r, func(s *registry.State) ([]*schemaResponse, error) {
 		var aliases map[string][]string
 		if r.flag("aliases") {
 			aliases = s.Aliases(prefix)
@@ -38,11 +38,11 @@ func (a *api) listSchemas(ctx context.Context, r *request) (any, error) {
 		} else {
 			all = page(r, all, mostSchemas)
 		}
-		out := []*schemaAnswer{}
+		out := []*schemaResponse{}
 		for _, v := range all {
-			answer := answerOf(v)
-			answer.Aliases = slices.DeleteFunc(slices.Clone(aliases[v.Subject]), r.permissions.hides)
-			out = append(out, answer)
+			response := responseOf(v)
+			response.Aliases = slices.DeleteFunc(slices.Clone(aliases[v.Subject]), r.permissions.hides)
+			out = append(out, response)
 		}
 		return out, nil
 	})

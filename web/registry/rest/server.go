@@ -114,22 +114,22 @@ func contentType(accept []string) string {
 	return contentTypes[0]
 }
 
-func refusal(status int, message string) reply {
+func rejection(status int, message string) reply {
 	return failed(&registry.Error{Code: registry.Code(status), Message: message})
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, c *call, route *route) reply {
 	if err := s.origin.Check(r); err != nil {
-		return refusal(http.StatusForbidden, "Pages of other sites may not change schemas")
+		return rejection(http.StatusForbidden, "Pages of other sites may not change schemas")
 	}
 	who, err := s.gate.Authenticate(r, route.action(s.anonymousChanges))
 	if err != nil {
-		return refusal(webaccess.Refuse(w.Header(), err), err.Error())
+		return rejection(webaccess.Refuse(w.Header(), err), err.Error())
 	}
 	out := s.serveClient(w, r, who, c, route)
 	s.observe(who, route, c, out)
 	if out.Status == http.StatusForbidden && who.Principal.Name == "ANONYMOUS" {
-		return refusal(webaccess.Refuse(w.Header(), webaccess.ErrLogin), webaccess.ErrLogin.Error())
+		return rejection(webaccess.Refuse(w.Header(), webaccess.ErrLogin), webaccess.ErrLogin.Error())
 	}
 	return out
 }
@@ -138,9 +138,9 @@ func (s *Server) serveClient(w http.ResponseWriter, r *http.Request, who webacce
 	if err := s.authorize(who, route, c); err != nil {
 		return failed(err)
 	}
-	var refused *reply
-	if c.Body, refused = body(w, r); refused != nil {
-		return *refused
+	var rejectedReply *reply
+	if c.Body, rejectedReply = body(w, r); rejectedReply != nil {
+		return *rejectedReply
 	}
 	c.InParts = true
 	return s.calls.do(r.Context(), c)
@@ -148,17 +148,17 @@ func (s *Server) serveClient(w http.ResponseWriter, r *http.Request, who webacce
 
 // parse takes the address apart.
 func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
-	refuse := func(status int, message string) (*call, *route, *reply) {
-		out := refusal(status, message)
+	reject := func(status int, message string) (*call, *route, *reply) {
+		out := rejection(status, message)
 		return nil, nil, &out
 	}
 	path, err := splitPath(r.URL.EscapedPath())
 	if err != nil {
-		return refuse(http.StatusBadRequest, "The path cannot be read")
+		return reject(http.StatusBadRequest, "The path cannot be read")
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return refuse(http.StatusBadRequest, "The query cannot be read")
+		return reject(http.StatusBadRequest, "The query cannot be read")
 	}
 	c := &call{Method: r.Method, Path: path, Query: query, clientTraits: traitsOf(r.Header)}
 	if c.Method == http.MethodHead {
@@ -166,7 +166,7 @@ func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
 	}
 	_, rest, err := splitContext(path)
 	if err != nil {
-		return refuse(http.StatusBadRequest, err.Error())
+		return reject(http.StatusBadRequest, err.Error())
 	}
 	route, _, allowed := find(c.Method, rest)
 	switch {
@@ -174,9 +174,9 @@ func parse(w http.ResponseWriter, r *http.Request) (*call, *route, *reply) {
 		return c, route, nil
 	case len(allowed) > 0:
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		return refuse(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
+		return reject(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
 	}
-	return refuse(http.StatusNotFound, "HTTP 404 Not Found")
+	return reject(http.StatusNotFound, "HTTP 404 Not Found")
 }
 
 // splitPath takes a path apart. Only then its parts are unescaped: subjects may have slashes.
@@ -204,11 +204,11 @@ func body(w http.ResponseWriter, r *http.Request) ([]byte, *reply) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		out = refusal(http.StatusRequestEntityTooLarge, "The request is larger than 4 MiB")
+		out = rejection(http.StatusRequestEntityTooLarge, "The request is larger than 4 MiB")
 	case err != nil:
-		out = refusal(http.StatusBadRequest, "The request did not arrive whole")
+		out = rejection(http.StatusBadRequest, "The request did not arrive whole")
 	case !utf8.Valid(b):
-		out = refusal(http.StatusBadRequest, "The request is not in UTF-8")
+		out = rejection(http.StatusBadRequest, "The request is not in UTF-8")
 	default:
 		return bytes.TrimPrefix(b, []byte("\ufeff")), nil
 	}

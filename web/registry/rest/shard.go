@@ -80,16 +80,16 @@ func (s *Shard) Conflicts(_ time.Time, t runtime.Ticket) runtime.Result {
 
 // change is what a request wants: records, and an answer once they are written. Without
 // records it only reads.
-type change func(*registry.State) (answer any, records []registry.Record, err error)
+type change func(*registry.State) (response any, records []registry.Record, err error)
 
-// readOnly fails with refusal where the change would write.
-func (c change) readOnly(refusal error) change {
+// readOnly fails with rejection where the change would write.
+func (c change) readOnly(rejection error) change {
 	return func(s *registry.State) (any, []registry.Record, error) {
-		answer, records, err := c(s)
+		response, records, err := c(s)
 		if err == nil && len(records) > 0 {
-			return nil, nil, refusal
+			return nil, nil, rejection
 		}
-		return answer, nil, err
+		return response, nil, err
 	}
 }
 
@@ -104,14 +104,14 @@ func (c change) afterRestore(ids metadata.SchemaIDs) change {
 // handler runs a change on the shard.
 func (c change) handler() runtime.Handler[*Shard] {
 	return func(s *Shard, _ time.Time, t runtime.Ticket) runtime.Result {
-		answer, records, err := c(s.state)
+		response, records, err := c(s.state)
 		if err == nil {
 			err = s.checkOpenTransactions(records)
 		}
 		if err != nil {
 			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Err: err}}}
 		}
-		r := runtime.Result{Refusable: true, ReadUpTo: s.readUpTo(answer), Replies: []runtime.Reply{{Ticket: t, Response: answer}}}
+		r := runtime.Result{Refusable: true, ReadUpTo: s.readUpTo(response), Replies: []runtime.Reply{{Ticket: t, Response: response}}}
 		for _, rec := range records {
 			r.Records = append(r.Records, runtime.Record{Key: rec.Key, Value: rec.Value})
 		}
@@ -132,14 +132,14 @@ func (s *Shard) checkOpenTransactions(records []registry.Record) error {
 }
 
 // readUpTo keeps what serializers need available while a later record cannot be committed.
-func (s *Shard) readUpTo(answer any) int64 {
-	switch a := answer.(type) {
+func (s *Shard) readUpTo(response any) int64 {
+	switch a := response.(type) {
 	case contextsToSearch, idsProtected: // No client sees these.
 		return 1
 	case found:
-		answer = a.Version
+		response = a.Version
 	}
-	return max(1, s.state.EndOffsetOf(answer))
+	return max(1, s.state.EndOffsetOf(response))
 }
 
 // idsProtected says that nothing was left to write.

@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-broker/gregor/web/registry"
 )
 
-// schemaAnswer is a schema as clients get it. What is empty is left out.
-type schemaAnswer struct {
+// schemaResponse is a schema as clients get it. Empty fields are left out.
+type schemaResponse struct {
 	Subject    string             `json:"subject,omitempty"`
 	Version    int32              `json:"version,omitempty"`
 	ID         *int32             `json:"id,omitempty"`
@@ -25,8 +25,8 @@ type schemaAnswer struct {
 	Aliases    []string           `json:"aliases,omitempty"`
 }
 
-func answerOf(v *registry.Version) *schemaAnswer {
-	return &schemaAnswer{
+func responseOf(v *registry.Version) *schemaResponse {
+	return &schemaResponse{
 		Subject: v.Subject, Version: v.Number, ID: &v.ID, GUID: v.GUID, Type: v.Type, References: v.References,
 		Metadata: v.Metadata, RuleSet: v.RuleSet, Schema: v.Text, Deleted: v.Deleted, Time: v.Time,
 	}
@@ -105,11 +105,11 @@ func withSource(s *registry.State, v *registry.Version, r *request) found {
 }
 
 // show writes a version as the client wants to have it.
-func (a *api) show(ctx context.Context, r *request, f found) (*schemaAnswer, error) {
+func (a *api) show(ctx context.Context, r *request, f found) (*schemaResponse, error) {
 	if f.denied != nil {
 		return nil, f.denied
 	}
-	out := answerOf(f.Version)
+	out := responseOf(f.Version)
 	if f.source != nil {
 		done, err := a.worker(ctx)
 		if err != nil {
@@ -155,7 +155,7 @@ func (a *api) getVersionText(ctx context.Context, r *request) (any, error) {
 // text is an answer that is no JSON of ours but a schema as it is.
 type text string
 
-func textOf(s *schemaAnswer, err error) (any, error) {
+func textOf(s *schemaResponse, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -86,31 +86,31 @@ func (s *Server) load(ctx context.Context, id decode.ID) (_ registry.Schema, cos
 	if id.GUID != "" {
 		path = []string{"schemas", "guids", id.GUID}
 	}
-	answer := s.look(ctx, path, id.Subject)
-	if answer == nil {
+	response := s.look(ctx, path, id.Subject)
+	if response == nil {
 		return nil, 0
 	}
 	sources := map[registry.Ref]*registry.Source{}
-	references, ok := s.sources(ctx, answer.References, sources)
+	references, ok := s.sources(ctx, response.References, sources)
 	if !ok {
 		return nil, 0
 	}
-	found, err := s.calls.api.parser.Parse(cmp.Or(answer.Type, registry.Avro), answer.Schema, references)
+	found, err := s.calls.api.parser.Parse(cmp.Or(response.Type, registry.Avro), response.Schema, references)
 	if err != nil {
 		return nil, 0
 	}
-	return found, parsedCost(answer.Schema, references)
+	return found, parsedCost(response.Schema, references)
 }
 
 // look asks the leader for a schema. The subject may be empty; it chooses the context of an id.
-func (s *Server) look(ctx context.Context, path []string, subject string) *schemaAnswer {
+func (s *Server) look(ctx context.Context, path []string, subject string) *schemaResponse {
 	query := url.Values{"deleted": {"true"}, "referenceFormat": {"qualified"}, "subject": {subject}}
 	r := s.calls.do(ctx, &call{Method: http.MethodGet, Path: path, Query: query})
-	answer := &schemaAnswer{}
-	if r.Status != http.StatusOK || json.Unmarshal(r.Body, answer) != nil {
+	response := &schemaResponse{}
+	if r.Status != http.StatusOK || json.Unmarshal(r.Body, response) != nil {
 		return nil
 	}
-	return answer
+	return response
 }
 
 // sources finds the texts of what a schema refers to. The registry lets no schema refer to itself.
@@ -120,14 +120,14 @@ func (s *Server) sources(ctx context.Context, refs []registry.Ref, seen map[regi
 		at := registry.Ref{Subject: r.Subject, Version: r.Version}
 		source := seen[at]
 		if source == nil {
-			answer := s.look(ctx, []string{"subjects", r.Subject, "versions", strconv.Itoa(int(r.Version))}, "")
-			if answer == nil || len(seen) == mostSources {
+			response := s.look(ctx, []string{"subjects", r.Subject, "versions", strconv.Itoa(int(r.Version))}, "")
+			if response == nil || len(seen) == mostSources {
 				return nil, false
 			}
-			source = &registry.Source{Text: answer.Schema}
+			source = &registry.Source{Text: response.Schema}
 			seen[at] = source
 			var ok bool
-			if source.References, ok = s.sources(ctx, answer.References, seen); !ok {
+			if source.References, ok = s.sources(ctx, response.References, seen); !ok {
 				return nil, false
 			}
 		}

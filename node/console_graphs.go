@@ -27,7 +27,7 @@ func (c consoleCluster) Unread(ctx context.Context, positions []lag.Position) ma
 func (c consoleCluster) Curves(ctx context.Context, broker int32, q curves.Question) *curves.Answer {
 	response, err := graphsCall.Ask(ctx, c.n.calls, broker, q)
 	if err != nil {
-		c.n.log.Debug().Err(err).Int32("broker", broker).Msg("the console has no curves of a broker")
+		c.n.log.Debug().Err(err).Int32("broker", broker).Msg("the console has no graph data from a broker")
 	}
 	return response
 }

@@ -125,7 +125,7 @@ func (c *produceCall) forwardToNewLeaders(b *Broker, r *Request) {
 		responses, err := c.askLeader(ctx, b, leader, ws)
 		if err != nil {
 			b.HandedOn.Failed.Add(int64(len(ws)))
-			b.Log.Debug().Err(err).Int32("broker", leader).Msg("the new leader did not answer for what was handed on to it")
+			b.Log.Debug().Err(err).Int32("broker", leader).Msg("the new leader did not respond to a forwarded Produce request")
 		}
 		for i, w := range ws {
 			if err != nil || responses[i].ErrorCode != 0 {

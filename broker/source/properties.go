@@ -73,7 +73,7 @@ func word(value string) string { return strings.ToUpper(strings.TrimSpace(value)
 // checkTokenEndpoint keeps the author of a link from making a broker read any file or request any URL (CVE-2025-27817).
 func checkTokenEndpoint(properties map[string]string, allowed []string) error {
 	if endpoint, named := properties[tokensource.URLKey]; named && !slices.Contains(allowed, endpoint) {
-		return fmt.Errorf("the key %q is refused, because this broker's follow.token.endpoint.urls does not list its value", tokensource.URLKey)
+		return fmt.Errorf("the key %q is rejected, because this broker's follow.token.endpoint.urls does not list its value", tokensource.URLKey)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (c *Controller) tendNow() {
 		_, err = c.tendBrokers(img)
 	}
 	if err != nil && c.ctx.Err() == nil {
-		c.log.Debug().Err(err).Msg("tend the brokers during a request")
+		c.log.Debug().Err(err).Msg("cannot update the states of the brokers during a request")
 		c.pause(c.retryDelay)
 		c.signal()
 	}

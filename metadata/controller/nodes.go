@@ -74,7 +74,7 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 		if err == nil || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			break // COMPAT(0.2): an older version does not know the question
 		}
-		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("not known to have applied what was handed over")
+		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("a broker may not have applied the new leaders yet")
 		_ = backoff.Sleep(ctx, appliedPause)
 	}
 }

@@ -146,6 +146,6 @@ func (c *Controller) awaitStamp(ctx context.Context, revision int64) {
 		err = c.opts.Stamp.AwaitMetadataWrite(ctx, c.newest.load().WriteNumber())
 	}
 	if err != nil {
-		c.log.Debug().Err(err).Int64("revision", revision).Msg("responding before the log directories are stamped")
+		c.log.Debug().Err(err).Int64("revision", revision).Msg("responding before the number of the metadata write is stored in the log directories")
 	}
 }

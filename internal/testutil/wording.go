@@ -1,7 +1,8 @@
 package testutil
 
 // PrivateWords maps patterns of words that a Kafka user would not search for to what to write instead.
-// The manual and the help texts are checked against it. Names of commands, flags and metrics are exempt.
+// The manual, the help texts, and the names and messages in the code are checked against it.
+// Names of commands, flags and metrics are exempt.
 var PrivateWords = map[string]string{
 	`access control entr(y|ies)`:         "ACL",
 	`rights|the right to`:                "permission",

@@ -47,7 +47,8 @@ type Unread struct {
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
 	// negative if the time is not known.
 	Timestamp *int64 `json:"at,omitempty"`
-	// AtOpenTransaction says that this record is at the last stable offset, where read_committed consumers wait.
+	// AtOpenTransaction says that a read_committed consumer waits for an open transaction: no committed record lies between the position
+	// and the last stable offset.
 	AtOpenTransaction bool `json:"atOpenTransaction,omitempty"`
 }
 

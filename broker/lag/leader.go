@@ -18,6 +18,8 @@ const (
 	recordBytes = 16 << 20
 	// mostMarkers is how many batches without records are passed. The next one counts as a record.
 	mostMarkers = 64
+	// mostAborted is how many batches of aborted transactions one question may pass in each log directory. The next one counts as committed.
+	mostAborted = 10_000
 	// bucketWait is how long one question waits for the times of cold records. The times that are missing then are unknown.
 	bucketWait = 500 * time.Millisecond
 )
@@ -79,6 +81,8 @@ func lookUp(ctx context.Context, looks []func() error) {
 type timeReader struct {
 	budget int
 	buffer []byte
+	// aborted counts up to mostAborted.
+	aborted int
 }
 
 // unreadWithCold takes the time of a cold record from its object's footer, so that a scrape loads no records. With an error, the
@@ -107,9 +111,7 @@ func (r *timeReader) unreadWithCold(p *replication.Partition, offset int64) (*Un
 func (r *timeReader) unread(p *replication.Partition, offset, end int64) *Unread {
 	u := &Unread{End: end}
 	for passed := 0; offset < u.End && u.Timestamp == nil; passed++ {
-		read, err := p.Read(replication.ReadOptions{
-			Offset: offset, MaxBytes: 1, MinOneBatch: true, ReplicaID: -1, CurrentLeaderEpoch: replication.NoEpoch, LastFetchedEpoch: replication.NoEpoch,
-		})
+		read, err := readBatch(p, offset, readUncommitted)
 		if err != nil {
 			return nil
 		}
@@ -120,16 +122,58 @@ func (r *timeReader) unread(p *replication.Partition, offset, end int64) *Unread
 		header, err := headerOf(&read.Slice)
 		if err == nil {
 			u.Timestamp, err = r.firstTime(header, &read.Slice, offset)
-			u.AtOpenTransaction = u.Timestamp != nil && offset == read.LastStableOffset
 		}
 		if read.Slice.Release(); err != nil {
 			return nil
+		}
+		if stable := read.LastStableOffset; u.Timestamp != nil && offset <= stable && stable < read.HighWatermark {
+			u.AtOpenTransaction = r.nothingCommitted(p, offset, stable)
 		}
 		if offset = header.LastOffset() + 1; u.Timestamp == nil && passed == mostMarkers {
 			u.Timestamp = new(header.MaxTimestamp())
 		}
 	}
 	return u
+}
+
+// nothingCommitted reports whether a read_committed consumer gets no record from an offset up to the last stable offset.
+func (r *timeReader) nothingCommitted(p *replication.Partition, offset, stable int64) bool {
+	for offset < stable {
+		read, err := readBatch(p, offset, readCommitted)
+		if err != nil || read.Slice.Len == 0 { // Compaction may have removed the rest.
+			read.Slice.Release()
+			return err == nil
+		}
+		header, err := headerOf(&read.Slice)
+		read.Slice.Release()
+		if err != nil || hasCommittedRecords(header, read.Aborted) || r.aborted == mostAborted {
+			return false
+		}
+		r.aborted++
+		offset = header.LastOffset() + 1
+	}
+	return true
+}
+
+// hasCommittedRecords takes the aborted transactions of a read that begins with the batch, so none of them ends before the batch.
+func hasCommittedRecords(header protocol.Batch, aborted []storage.AbortedTxn) bool {
+	isAborted := header.IsTransactional() && slices.ContainsFunc(aborted, func(t storage.AbortedTxn) bool {
+		return t.ProducerID == header.ProducerID() && t.FirstOffset <= header.BaseOffset()
+	})
+	return !header.IsControl() && header.Count() > 0 && !isAborted
+}
+
+// The values of ReadOptions.Isolation.
+const (
+	readUncommitted = 0
+	readCommitted   = 1
+)
+
+func readBatch(p *replication.Partition, offset int64, isolation int8) (replication.ReadResult, error) {
+	return p.Read(replication.ReadOptions{
+		Offset: offset, MaxBytes: 1, MinOneBatch: true, Isolation: isolation,
+		ReplicaID: -1, CurrentLeaderEpoch: replication.NoEpoch, LastFetchedEpoch: replication.NoEpoch,
+	})
 }
 
 func headerOf(batch *storage.Slice) (protocol.Batch, error) {

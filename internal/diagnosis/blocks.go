@@ -19,12 +19,19 @@ type Block struct {
 // Entry is the worst finding of a family.
 type Entry struct {
 	Finding
-	// Similar has the family's other findings, and their symptoms of the same check.
+	// Similar has the family's other findings.
 	Similar []Finding
+	// Symptoms has the family's symptoms of the same check. They only repeat their cause, so they get no entry of their own.
+	Symptoms []Finding
 }
 
 // Cause is the most severe entry that is no symptom of another one.
 func (b Block) Cause() Entry { return b.Entries[0] }
+
+// Findings returns the entry's own finding, and then those that are folded into it.
+func (e Entry) Findings() []Finding {
+	return slices.Concat([]Finding{e.Finding}, e.Similar, e.Symptoms)
+}
 
 // SimilarCount includes the findings that the report leaves out.
 func (e Entry) SimilarCount() int {
@@ -55,10 +62,11 @@ func Blocks(findings []Finding) (blocks []Block) {
 			blocks = append(blocks, Block{Name: name})
 		}
 		byFamily[key] = i
-		if f.Check != cause.Check { // otherwise the symptom only repeats its cause
-			key = f.Family()
+		if entry := blocks[i].entryOf(key); isSymptom && f.Check == cause.Check && entry != nil {
+			entry.Symptoms = append(entry.Symptoms, f)
+		} else {
+			blocks[i].add(f)
 		}
-		blocks[i].add(f, key)
 	}
 	slices.SortStableFunc(blocks, func(a, b Block) int {
 		return cmp.Or(a.Cause().Severity.Compare(b.Cause().Severity), cmp.Compare(b.lag(), a.lag()))
@@ -76,9 +84,16 @@ func causesByID(findings []Finding) map[int]Finding {
 	return causes
 }
 
-func (b *Block) add(f Finding, key Family) {
+func (b *Block) entryOf(key Family) *Entry {
 	if i := slices.IndexFunc(b.Entries, func(e Entry) bool { return e.Family() == key }); i >= 0 {
-		b.Entries[i].Similar = append(b.Entries[i].Similar, f)
+		return &b.Entries[i]
+	}
+	return nil
+}
+
+func (b *Block) add(f Finding) {
+	if entry := b.entryOf(f.Family()); entry != nil {
+		entry.Similar = append(entry.Similar, f)
 	} else {
 		b.Entries = append(b.Entries, Entry{Finding: f})
 	}
@@ -86,7 +101,9 @@ func (b *Block) add(f Finding, key Family) {
 
 func (b Block) lag() (largest int64) {
 	for _, entry := range b.Entries {
-		largest = max(largest, entry.Lag)
+		for _, f := range entry.Findings() {
+			largest = max(largest, f.Lag)
+		}
 	}
 	return largest
 }

@@ -22,7 +22,7 @@ func TestBlocksKeepUnrelatedApplicationsApart(t *testing.T) {
 	}) {
 		got = append(got, fmt.Sprint(b.Name, "+", b.Cause().SimilarCount()))
 	}
-	if want := "[images+0 export+0 etl+1 team-2-billing+0 team-2-fraud+0 s3archiver+0 neo4jsink+0 job-17+1 +0 +0]"; fmt.Sprint(got) != want {
+	if want := "[images+0 export+0 etl+0 team-2-billing+0 team-2-fraud+0 s3archiver+0 neo4jsink+0 job-17+1 +0 +0]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
 }

@@ -81,7 +81,7 @@ func (s *reportScreen) separate(severalLines bool) {
 
 func (s *reportScreen) showAll(b diagnosis.Block) {
 	for _, entry := range b.Entries {
-		for _, f := range append([]diagnosis.Finding{entry.Finding}, entry.Similar...) {
+		for _, f := range entry.Findings() {
 			s.showEntry(b.Name, diagnosis.Entry{Finding: f})
 		}
 	}
@@ -90,6 +90,7 @@ func (s *reportScreen) showAll(b diagnosis.Block) {
 // showProblem gives only the cause a cure.
 func (s *reportScreen) showProblem(b diagnosis.Block) {
 	s.showEntry(b.Name, b.Cause())
+	s.shortened = s.shortened || len(b.Cause().Symptoms) > 0
 	for _, entry := range b.Entries[1:] {
 		s.showLine("  Also: ", entry, entry.Summary)
 	}

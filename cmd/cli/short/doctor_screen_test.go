@@ -80,6 +80,21 @@ func TestSymptomInAnotherApplicationHasNoCureOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestSymptomIsNotSimilarToItsCause(t *testing.T) {
+	r := diagnosis.NewReport()
+	timeout := diagnosis.Finding{Check: "client-error", Severity: diagnosis.Warning, TransactionalID: "tx", Summary: "Timed out", Cure: "Commit.", ID: 1}
+	r.Add(timeout)
+	r.Add(diagnosis.Finding{Check: timeout.Check, Severity: diagnosis.Warning, Topics: []string{"orders"}, Summary: "Fenced", CausedBy: 1})
+	for _, verbose := range []bool{false, true} {
+		var screen colorlessScreen
+		showReport(&screen, r, verbose)
+		got := screen.String()
+		if strings.Contains(got, "similar") || strings.Contains(got, "Fenced") != verbose || strings.Contains(got, "--verbose") == verbose {
+			t.Errorf("with verbose=%t:\n%s", verbose, got)
+		}
+	}
+}
+
 func TestReportInAPipeHasEveryFinding(t *testing.T) {
 	var out strings.Builder
 	err := writeReport(&out, sampleReport())

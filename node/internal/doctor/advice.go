@@ -112,7 +112,8 @@ func adviceFor(kind, request string) advice {
 		}
 		return advice{
 			"group-retention", "A consumer asked for an offset that the log does not have: " + kind,
-			"Retention has removed the records, or the topic was created again. " + latestSkipsTheRest + " " + noValidOffset, true,
+			"Retention has removed the records, unless the topic was created again. Speed up the consumers, or raise the topic's retention. " +
+				latestSkipsTheRest + " " + noValidOffset, true,
 		}
 	case "UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_MEMBER_EPOCH":
 		return advice{

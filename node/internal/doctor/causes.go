@@ -12,6 +12,7 @@ import (
 const (
 	kindSlowRebalance    = "slow-rebalance"
 	kindKeepsClosing     = "keeps-closing"
+	kindPollsLate        = "polls-late"
 	kindAtTransaction    = "at-open-transaction"
 	kindOvertaken        = "overtaken"
 	kindNearRetention    = "near-retention"
@@ -40,8 +41,10 @@ var explanations = []explanation{
 	{"open-transaction", []string{kindAtTransaction}, sameTopic},
 	{"UNKNOWN_TOPIC_OR_PARTITION", []string{kindSubscription}, sameReader},
 	{kindOvertaken, []string{"OFFSET_OUT_OF_RANGE"}, sameReader},
-	{"group-poison-record", []string{"group-crashing", "group-rebalancing", kindKeepsClosing, "group-stuck", "group-no-members"}, sameGroup},
-	{kindSlowRebalance, []string{"group-rebalancing", kindKeepsClosing, "group-stuck", "group-behind"}, sameGroup},
+	{"OFFSET_OUT_OF_RANGE", []string{kindNearRetention}, sameReader},
+	{"group-poison-record", []string{"group-crashing", "group-rebalancing", kindKeepsClosing, kindPollsLate, "group-stuck", "group-no-members"}, sameGroup},
+	{kindSlowRebalance, []string{"group-rebalancing", kindKeepsClosing, kindPollsLate, "group-stuck", "group-behind"}, sameGroup},
+	{kindPollsLate, []string{"group-stuck", "group-behind", "group-no-members"}, sameGroup},
 	{"group-stuck", []string{kindKeepsClosing}, sameGroup},
 }
 
@@ -81,6 +84,7 @@ func explain(found []*finding) (ordered []*finding) {
 			continue
 		}
 		ordered = append(ordered, f)
+		f.nameClientsOf(symptomsOf[f])
 		for _, symptom := range symptomsOf[f] {
 			f.ID = cmp.Or(f.ID, len(ordered))
 			symptom.followFrom(f)
@@ -106,6 +110,22 @@ func (row explanation) causesBySubject(found []*finding, causeOf map[*finding]*f
 
 // kindOrCheck stands in for the kind that an older node does not send. COMPAT(0.7)
 func (f *finding) kindOrCheck() string { return cmp.Or(f.Kind, f.Check) }
+
+// nameClientsOf names the clients of the symptoms in a cause that has no clients of its own.
+func (f *finding) nameClientsOf(symptoms []*finding) {
+	var clients []string
+	for _, symptom := range symptoms {
+		clients = append(clients, symptom.clients...)
+	}
+	if len(f.clients) > 0 || len(clients) == 0 {
+		return
+	}
+	sentence := "Clients: " + diagnosis.List(clients) + "."
+	f.Detail = diagnosis.Sentences(f.Detail, sentence)
+	if f.Brief != "" {
+		f.Brief = diagnosis.Sentences(f.Brief, sentence)
+	}
+}
 
 func (f *finding) followFrom(cause *finding) {
 	f.CausedBy = cause.ID

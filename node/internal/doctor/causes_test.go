@@ -50,6 +50,13 @@ func TestSymptomsFollowTheirCauseAndGetItsCure(t *testing.T) {
 			},
 			"OFFSET_OUT_OF_RANGE/OFFSET_OUT_OF_RANGE overtaken/overtaken OFFSET_OUT_OF_RANGE/overtaken",
 		},
+		"the loss has happened": {
+			findings{
+				{Kind: "OFFSET_OUT_OF_RANGE", Application: "etl", Topics: orders, Severity: warning},
+				{Kind: kindNearRetention, Application: "etl", Topics: orders, Severity: note},
+			},
+			"OFFSET_OUT_OF_RANGE/OFFSET_OUT_OF_RANGE near-retention/OFFSET_OUT_OF_RANGE",
+		},
 	} {
 		var found []*finding
 		for _, f := range c.found {

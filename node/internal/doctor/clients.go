@@ -119,6 +119,7 @@ func (e *exam) nameSubjects(f *finding, s *incidentSum) {
 	const mostClientIDs = 10
 	ids := slices.Compact(slices.Sorted(slices.Values(s.clientIDs)))
 	f.Kind, f.Principal, f.ClientIDs = s.Kind, cmp.Or(s.Principal, s.ClaimedUser), ids[:min(len(ids), mostClientIDs)]
+	f.clients = s.clients
 	if s.Subject != clients.Hidden {
 		f.Subject = s.Subject
 	}
@@ -215,8 +216,9 @@ func (e *exam) reportUnknownTopic(severity diagnosis.Severity, topic, meant stri
 func (e *exam) reportError(severity diagnosis.Severity, s *incidentSum, a advice) *finding {
 	f := e.report(severity, a.check, "%s%s", a.summary, s.subject()).filtered()
 	f.Occurrences = s.count
-	if create := s.missingACL(); create != nil {
-		return f.cureBy("If the client should have access, and no ACL denies it, run:", *create)
+	if steps := s.missingACL(); steps != nil {
+		f.SetCure(steps...)
+		return f
 	}
 	if s.TokenCause != "" {
 		return f.cure("Compare the token with the brokers' sasl.oauthbearer settings. See docs/single-sign-on.md#when-a-login-fails")

@@ -34,6 +34,8 @@ type finding struct {
 	diagnosis.Finding
 	// About has all that a user must be allowed to describe in order to see the finding.
 	About []resource `json:"About"`
+	// clients got the error that the finding sums up, each with its address. Only the broker that is asked makes such findings.
+	clients []string
 }
 
 type resource struct {
@@ -90,7 +92,8 @@ func (e *exam) unchecked(format string, args ...any) {
 
 // report adds a finding. It needs DESCRIBE on the cluster, unless about says otherwise.
 func (e *exam) report(severity diagnosis.Severity, check, summary string, args ...any) *finding {
-	f := &finding{diagnosis.Finding{Check: check, Kind: check, Severity: severity, Summary: fmt.Sprintf(summary, args...)}, []resource{theCluster}}
+	f := &finding{About: []resource{theCluster}}
+	f.Check, f.Kind, f.Severity, f.Summary = check, check, severity, fmt.Sprintf(summary, args...)
 	e.found.Findings = append(e.found.Findings, f)
 	return f
 }

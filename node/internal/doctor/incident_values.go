@@ -39,8 +39,8 @@ func (e *exam) messageOf(s *incidentSum, a advice) string {
 	return message
 }
 
-// missingACL returns the command that creates the ACL. It is nil unless the requests show what the client needs.
-func (s *incidentSum) missingACL() *diagnosis.Command {
+// missingACL returns the cure that creates the ACL. It is nil unless the requests show the resource that the client needs.
+func (s *incidentSum) missingACL() []diagnosis.Step {
 	var resource, name, operation string
 	switch {
 	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Produce"):
@@ -48,7 +48,7 @@ func (s *incidentSum) missingACL() *diagnosis.Command {
 	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Fetch"):
 		resource, name, operation = "topic", s.Topic, "read"
 	case s.Kind == "TOPIC_AUTHORIZATION_FAILED" && slices.Contains(s.requests, "Metadata"): // producers and consumers both begin with it
-		resource, name, operation = "topic", s.Topic, "READ_OR_WRITE"
+		resource, name = "topic", s.Topic
 	case s.Kind == "GROUP_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):
 		resource, name, operation = "group", s.Group, "read"
 	case s.Kind == "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" && !slices.ContainsFunc(s.requests, isAdminRequest):
@@ -58,5 +58,14 @@ func (s *incidentSum) missingACL() *diagnosis.Command {
 	if name == "" || name == clients.Hidden || s.Principal == "" || strings.Contains(name+s.Principal, "*") {
 		return nil
 	}
-	return new(command("acl create", s.Principal, "--"+resource+"="+quoted(name), "--operation", operation))
+	allow := func(text, operation string) diagnosis.Step {
+		return diagnosis.Step{Text: text, Command: new(command("acl create", s.Principal, "--"+resource+"="+quoted(name), "--operation", operation))}
+	}
+	if operation == "" {
+		return []diagnosis.Step{
+			allow("If the client is a producer that should have access, and no ACL denies it, run:", "write"),
+			allow("If it is a consumer, run:", "read"),
+		}
+	}
+	return []diagnosis.Step{allow("If the client should have access, and no ACL denies it, run:", operation)}
 }

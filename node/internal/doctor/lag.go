@@ -28,7 +28,7 @@ type backlog struct {
 	age, still time.Duration
 	// atLastOffset is the part of still with a lag of 1.
 	atLastOffset time.Duration
-	// atTransaction says that the first unread record is the first one that read_committed consumers do not get yet.
+	// atTransaction says that a read_committed consumer gets no record from here until an open transaction ends.
 	atTransaction bool
 }
 

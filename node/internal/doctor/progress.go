@@ -56,14 +56,27 @@ func (g *groupExam) checkProgress() {
 
 func (g *groupExam) reportStuck(b backlog) {
 	still := min(b.still, g.activeFor())
-	f := g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still)).
-		cureBy("Read the consumer's log, and look at the record before you skip it (docs/consumer-groups.md#reset-offsets). Run:",
-			command("consume", b.Topic, "-p", b.Partition, "--from", b.Offset, "-n 1"))
-	reason := "The consumer may fail at this record, hang, wait for an open transaction, or commit rarely."
-	if b.atTransaction {
-		f.Kind, reason = kindAtTransaction, "An open transaction begins at this record."
+	f := g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still))
+	reason, page := "The consumer may fail at this record, hang, wait for an open transaction, or commit rarely.", "docs/consumer-groups.md#reset-offsets"
+	switch departure, repeats := g.restartsWithin(still); {
+	case b.atTransaction:
+		f.Kind, reason = kindAtTransaction, "No committed record lies between this offset and an open transaction."
+	case repeats && g.wasClosed(departure):
+		reason = "The consumer restarts at the same offset, so it probably fails at that record."
+		page = "docs/consumer-groups.md#a-record-that-crashes-each-consumer"
 	}
-	f.detail("The lag there is %d.%s %s", b.records, g.owner(b), reason)
+	f.detail("The lag there is %d.%s %s", b.records, g.owner(b), reason).
+		cureBy("Read the consumer's log, and look at the record before you skip it ("+page+"). Run:",
+			command("consume", b.Topic, "-p", b.Partition, "--from", b.Offset, "-n 1"))
+}
+
+// restartsWithin reports whether the consumers have restarted twice in a row in the recent past, and returns the last departure.
+func (g *groupExam) restartsWithin(past time.Duration) (last diagnosis.GroupEvent, repeats bool) {
+	restarts := g.restarts()
+	if len(restarts) < 2 {
+		return last, false
+	}
+	return restarts[len(restarts)-1], g.now.Sub(restarts[len(restarts)-2].Time) < past
 }
 
 // reportBehind advises more consumers only if they would get a part of the lag.
@@ -101,8 +114,7 @@ func (g *groupExam) hangs(b backlog, still time.Duration) bool {
 	}
 	othersAdvance := g.now.Sub(g.trend.Moved) < still/2
 	overdue := !b.mayBeRead() && (still > rareCommits || othersAdvance)
-	restarts := g.restarts()
-	failsRepeatedly := len(restarts) >= 2 && g.now.Sub(restarts[len(restarts)-2].Time) < still
+	_, failsRepeatedly := g.restartsWithin(still)
 	return overdue || failsRepeatedly || slices.ContainsFunc(g.roster.Members, func(m group.RosterMember) bool {
 		return slices.Contains(m.Assigned[b.Topic], b.Partition) && g.stoppedFetching()[clients.NameAt(m.Client.ID, m.Client.Host)]
 	})

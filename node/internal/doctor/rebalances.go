@@ -109,9 +109,17 @@ func (g *groupExam) checkRebalances() {
 	f := g.reportGroup(warningIf(continues && g.suffersFrom(latest)), "group-rebalancing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("%s (%s).", when, last.Cause()).
 		cure("%s", g.cureRestarts(latest))
-	if continues && last.Event == string(group.MemberLeft) && !failed(last) && !g.mayHavePolledLate(last) {
+	switch {
+	case continues && g.mayHavePolledLate(last):
+		f.Kind = kindPollsLate
+	case continues && g.wasClosed(last):
 		f.Kind = kindKeepsClosing
 	}
+}
+
+// wasClosed reports whether the application has closed the consumer.
+func (g *groupExam) wasClosed(departure diagnosis.GroupEvent) bool {
+	return departure.Event == string(group.MemberLeft) && !failed(departure) && !g.mayHavePolledLate(departure)
 }
 
 func (g *groupExam) cureRestarts(restarts []diagnosis.GroupEvent) string {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
@@ -84,6 +86,10 @@ func TestTimeoutExplainsAFencedProducer(t *testing.T) {
 		}
 		c.finds(`^warning client-error: .*TRANSACTION_TIMED_OUT.*Commit sooner`, `PRODUCER_FENCED.*exporter at.*Commit sooner.*\n$`)
 		c.showsOnly("exporter", "TRANSACTION_TIMED_OUT")
+		const client = "Clients: exporter at "
+		if cause := c.blocks()[0].Cause(); !strings.Contains(cause.Brief, client) || !strings.Contains(cause.Detail, client) || cause.SimilarCount() > 0 {
+			t.Errorf("want the client, and no similar finding, got %+v", cause)
+		}
 	})
 }
 
@@ -127,10 +133,34 @@ func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
 			member = c.member("reader")
 			pass(12 * time.Second)
 		}
-		c.finds("^warning group-stuck: .*at offset 1 of orders-0", "warning group-rebalancing: .*look at the record")
+		c.finds("^warning group-stuck: .*at offset 1 of orders-0.*probably fails at that record.*#a-record-that-crashes-each-consumer",
+			"warning group-rebalancing: .*look at the record")
 		member.Close()
 		if got := c.report(); !strings.HasPrefix(got, "warning group-stuck") {
 			t.Errorf("between two starts: %s", got)
+		}
+	})
+}
+
+func TestLatePollsExplainAStuckGroup(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1)
+		c.produce(c.Client(), "orders", 5)
+		withoutReason := kversion.Stable() // as kafka-python leaves its group
+		withoutReason.SetMaxKeyVersion(kmsg.LeaveGroup.Int16(), 4)
+		join := func() *kgo.Client {
+			return c.member("reader", kgo.MaxVersions(withoutReason), kgo.RebalanceTimeout(10*time.Second))
+		}
+		member := join()
+		c.consume(member, 1)
+		for range 12 {
+			pass(15 * time.Second)
+			member.Close()
+			member = join()
+		}
+		c.finds("^warning group-rebalancing: .*take fewer records", "warning group-stuck: .*take fewer records")
+		if got := c.report(); strings.Contains(got, "skip") || strings.Contains(got, "probably fails") {
+			t.Errorf("the record is blamed: %s", got)
 		}
 	})
 }
@@ -171,6 +201,41 @@ func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
 			t.Errorf("the cause is %+v, and the group's cure is %q", cause, stuck.Cure)
 		}
 	})
+}
+
+func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
+	for name, between := range map[string]struct {
+		// ends has the transactions between the group's offset and the open one. All have one producer.
+		ends   []kgo.TransactionEndTry
+		plain  bool
+		blocks int
+	}{
+		"only aborted records":       {ends: []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryAbort}, blocks: 1},
+		"a committed transaction":    {ends: []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort}, blocks: 2},
+		"a non-transactional record": {ends: []kgo.TransactionEndTry{kgo.TryAbort}, plain: true, blocks: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+				c.CreateTopic("orders", 1, 1)
+				c.Produce("orders", "a")
+				c.consume(c.member("auditor", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
+				producer := c.Client(kgo.TransactionalID("earlier"))
+				for _, end := range between.ends {
+					c.must(nil, producer.BeginTransaction())
+					c.produce(producer, "orders", 100)
+					if between.plain {
+						c.Produce("orders", "b")
+					}
+					c.must(nil, producer.EndTransaction(t.Context(), end))
+				}
+				c.leaveTransactionOpen("orders")
+				c.finds("^warning open-transaction", "group-stuck")
+				if blocks := c.blocks(); len(blocks) != between.blocks {
+					t.Errorf("want %d blocks, got %+v", between.blocks, blocks)
+				}
+			})
+		})
+	}
 }
 
 func TestOpenTransactionExplainsNoGroupThatIsStuckElsewhere(t *testing.T) {

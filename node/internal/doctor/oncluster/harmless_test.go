@@ -70,7 +70,7 @@ func TestErrorsThatALinkProvokes(t *testing.T) {
 		}
 		probe("shop")
 		c.finds("warning unknown-topic: .*Clients: shop at")
-		c.finds("warning .*OFFSET_OUT_OF_RANGE.*Clients: shop at")
+		c.finds("warning .*OFFSET_OUT_OF_RANGE.*Clients: shop at.*raise the topic's retention")
 	})
 }
 

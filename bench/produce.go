@@ -158,8 +158,7 @@ func (l *load) decompress(rounds int64) error {
 	buffer := make([]byte, 0, 2*l.plainBytes/int64(l.shape.batches))
 	for range rounds {
 		for _, f := range l.frames {
-			for _, raw := range f.batches {
-				b := protocol.Batch(raw)
+			for _, b := range f.batches {
 				if _, err := protocol.Decompress(buffer, b.Codec(), b.Payload(), cap(buffer)); err != nil {
 					return err
 				}

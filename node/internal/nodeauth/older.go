@@ -77,7 +77,7 @@ func (c Controller) WarnOfAdmittingName(ctx context.Context, await func(context.
 	}
 	for await(ctx, changed) == nil {
 		if told = brokers; len(told) == 0 {
-			c.Log.Info().Stringer("principal", who).Msg("the controllers' distinguished name no longer replaces the CLUSTER_ACTION permission")
+			c.Log.Info().Stringer("principal", who).Msg("the controllers' distinguished name no longer stands in for a right")
 			continue
 		}
 		c.Log.Warn().Stringer("principal", who).Ints32("brokers", told).

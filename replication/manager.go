@@ -470,8 +470,8 @@ func (m *Manager) makeHost(t *metadata.Topic) {
 	m.index.Store(host.name, host)
 }
 
-// dropHost makes a deleted topic's replicas ones that cannot be found. The workers end
-// them.
+// dropHost hides the replicas of a deleted topic from lookups. The workers then remove
+// the replicas.
 func (m *Manager) dropHost(t *metadata.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -23,8 +23,8 @@ type placement struct {
 
 type place struct {
 	worker *logDirWorker
-	// since is the turn in which the place was given. In those before it the replica was
-	// nowhere, or in another worker, which did what they say of it.
+	// since is the turn in which the place was given. In earlier turns, the replica was not on
+	// this broker, or it was in another worker, which applies those turns to it.
 	since int64
 	// left is the turn in which metadata took the replica away, 0 if it is there.
 	left int64

@@ -12,12 +12,12 @@ import (
 type Coordinators interface {
 	// Own lists what all brokers coordinate, but for the names of metadata.TrialPrefix.
 	Own(ctx context.Context) (Own, error)
-	// Sleepers reports on this broker's shards that are asleep.
+	// Sleepers reports on this broker's standby shards.
 	Sleepers(ctx context.Context) []Sleeper
 	// CopyOffsets makes the offsets of groups those given, wherever they are coordinated. It is for metadata.GroupsByOffsets.
 	CopyOffsets(ctx context.Context, groups []GroupOffsets) error
 	// Settle ends whatever cannot continue after the mirror topics were cut at the offsets in ends. It aborts all
-	// transactions that are open in the mirror topics or in a coordinator that was asleep, completes the transactions
+	// transactions that are open in the mirror topics or in a standby shard, completes the transactions
 	// that were decided, and lowers committed offsets that lie beyond the ends.
 	Settle(ctx context.Context, ends []metadata.Cut) (aborted, lowered int, err error)
 }

@@ -15,8 +15,8 @@
 //
 // # Goroutines
 //
-// The metadata stores the link and its state (metadata/follow.go). Every broker runs a [Service], which has two
-// goroutines while a link exists:
+// The metadata stores the link and its state (metadata/follow.go). Every broker runs a [Service], which has several
+// goroutines while a link exists (service.go lists them). Two of these do the main work:
 //
 //   - The copier (copier.go) makes each mirror partition that this broker leads fetch from the partition's leader
 //     at the source.

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
 )
 
-// Settling goes in rounds, each at all brokers: collect the evidence, write the markers, tell the
-// coordinators, lower the offsets.
+// A cutover is finished in four rounds, each at all brokers: collect the evidence, write the markers, tell the
+// coordinators, and lower the offsets.
 
 // mirrorEnds has the cutover offsets of all mirror partitions, by topic and partition.
 type mirrorEnds = reconcile.Cuts

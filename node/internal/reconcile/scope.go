@@ -108,7 +108,7 @@ func ChangeShards[S runtime.Shard](ctx context.Context, r *Reconciler, scope Sco
 	})
 }
 
-// Look runs a function on a shard, which may be asleep.
+// Look runs a function on a shard, which may be a standby.
 func Look[S runtime.Shard, A any](ctx context.Context, c runtime.Caller[S], shard int32, at func(S) A) (A, error) {
 	v, err := runtime.Read(ctx, c, shard, func(s S, _ time.Time, t runtime.Ticket) runtime.Result {
 		return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: at(s)}}}

@@ -105,7 +105,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 		return nil, errors.New("a field of the request is too long for the protocol")
 	}
 	if !c.responded && len(c.request) > firstRequest {
-		if err := c.introduce(); err != nil {
+		if err := c.introduce(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -115,7 +115,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 	if cap(c.request) > keepRequest {
 		c.request = nil
 	}
-	frame, err := c.read(buf, c.correlation)
+	frame, err := c.read(ctx, buf, c.correlation)
 	if err != nil {
 		return nil, err
 	}
@@ -131,12 +131,12 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, buf []byte) ([]by
 const firstRequest = 256 << 10
 
 // introduce has the other broker answer a small request before it gets a large one.
-func (c *Conn) introduce() error {
+func (c *Conn) introduce(ctx context.Context) error {
 	const itself = 0 // of all requests the only one with this correlation id
 	if _, err := c.net.Write(c.format.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), itself)); err != nil {
 		return err
 	}
-	_, err := c.read(nil, itself)
+	_, err := c.read(ctx, nil, itself)
 	return err
 }
 
@@ -146,8 +146,8 @@ const minResponseBytes = 4
 // spareFraction divides the size of a new buffer. The spare bytes keep a slightly larger response from replacing the buffer again.
 const spareFraction = 16
 
-// read reads the answer to the request with a correlation id.
-func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
+// read reads the response to the request with a correlation id.
+func (c *Conn) read(ctx context.Context, buf []byte, correlation int32) ([]byte, error) {
 	// Nothing follows the response, so one read can take the size and all of a small response.
 	const sizeBytes, firstRead = 4, 32 << 10
 	head := slices.Grow(buf[:0], sizeBytes)
@@ -167,11 +167,33 @@ func (c *Conn) read(buf []byte, correlation int32) ([]byte, error) {
 		buf = make([]byte, size+sizeBytes+size/spareFraction)
 	}
 	buf = buf[:size]
-	if _, err := io.ReadFull((*progressReader)(c), buf[copy(buf, head[sizeBytes:n]):]); err != nil {
+	copied := copy(buf, head[sizeBytes:n])
+	if err := c.readRest(ctx, buf[copied:]); err != nil {
 		return nil, err
 	}
 	if got := int32(binary.BigEndian.Uint32(buf)); got != correlation {
 		return nil, fmt.Errorf("response %d to request %d", got, correlation)
 	}
 	return buf, nil
+}
+
+// bytesPerTimeout is how much of a response has to arrive within Options.RequestTimeout.
+const bytesPerTimeout = 1 << 20
+
+// readRest fills rest, and restarts the timeout while the response keeps arriving. Otherwise a network that needs longer than the timeout
+// for a full fetch response would carry the same records again and again.
+func (c *Conn) readRest(ctx context.Context, rest []byte) error {
+	for {
+		n, err := io.ReadFull((*progressReader)(c), rest[:min(len(rest), bytesPerTimeout)])
+		rest = rest[n:]
+		if err != nil || len(rest) == 0 {
+			return err
+		}
+		if err := c.net.SetDeadline(time.Now().Add(c.peers.opts.RequestTimeout)); err != nil {
+			return err
+		}
+		if err := ctx.Err(); err != nil { // the new deadline may have replaced the one that was to end the read
+			return err
+		}
+	}
 }

@@ -34,9 +34,10 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// ConnectTimeout bounds one attempt to connect. Default 10s.
 	ConnectTimeout time.Duration
-	// RequestTimeout limits the time from a request to the end of its response. A
-	// broker that hangs or has become unreachable does not close its connections,
-	// and the network does not report the failure either. Default 30s.
+	// RequestTimeout limits the time from a request to the end of its response, and
+	// restarts with each mebibyte of the response. A broker that hangs or has become
+	// unreachable does not close its connections, and the network does not report
+	// the failure either. Default 30s.
 	RequestTimeout time.Duration
 	// Backoff is the pause after a failed attempt, doubled with each up to
 	// MaxBackoff. Defaults 50ms and 1s.

@@ -47,6 +47,8 @@ type conn struct {
 	versions versions
 	// detach lets the connection outlive its tie to Source.Close.
 	detach func() bool
+	// earlierRejections counts the connections that the address had rejected when this connection was established.
+	earlierRejections int
 }
 
 // connect returns a connection to the source, and to no other cluster.
@@ -54,7 +56,7 @@ func (s *Source) connect(ctx context.Context, to endpoint, clientID string) (_ *
 	if s.open.Err() != nil {
 		return nil, ErrClosed
 	}
-	defer func() { s.noteRejection(err) }()
+	defer func() { s.noteRejection(to.address, err) }()
 	ctx, cancel := s.limit(ctx, connectTime)
 	defer cancel()
 	socket, err := s.dial(ctx, "tcp", to.address)
@@ -81,6 +83,7 @@ func (s *Source) connect(ctx context.Context, to endpoint, clientID string) (_ *
 		c.close()
 		return nil, fmt.Errorf("%s: %w", to.address, err)
 	}
+	c.earlierRejections = s.rejectionsOf(to.address)
 	return c, nil
 }
 

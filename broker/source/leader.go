@@ -120,7 +120,7 @@ func (l *leader) Fetch(ctx context.Context, req *replication.FetchRequest, resp 
 	if err := l.source.fetch(ctx, l.conn, &l.consumer, req, resp); err != nil {
 		return l.failed(ctx, err)
 	}
-	resp.LimitsConnections = l.source.limitsConnections()
+	resp.LimitsConnections = l.source.limitsConnections(l.conn)
 	resp.Withheld = l.consumer.Throttle > 0 && len(resp.Partitions) == 0
 	if l.consumer.Throttle > 0 {
 		l.throttledUntil = time.Now().Add(min(l.consumer.Throttle, maxThrottle))

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -60,8 +59,6 @@ type Source struct {
 	stale chan struct{}
 	// view is written under mu.
 	view atomic.Pointer[View]
-	// rejectedAt is when a broker has last closed a new connection.
-	rejectedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	cluster string
@@ -75,6 +72,8 @@ type Source struct {
 	refreshes int
 	// idle has the connections that wait for the next question. It is nil unless ReuseConnections is in force.
 	idle map[endpoint][]*conn
+	// rejected has an entry for each address that has closed a new connection.
+	rejected map[string]rejections
 }
 
 type namedPartition struct {
@@ -102,7 +101,7 @@ func New(o Options) (*Source, error) {
 	}
 	s := &Source{
 		servers: slices.Clone(o.Servers), clientID: o.ClientID, dial: dial, log: o.Log, cluster: o.Cluster,
-		stale: make(chan struct{}, 1), addresses: map[int32]string{},
+		stale: make(chan struct{}, 1), addresses: map[int32]string{}, rejected: map[string]rejections{},
 		missing: map[metadata.ID]missingTopic{}, outOfRange: map[namedPartition]metadata.ID{},
 	}
 	s.open, s.close = context.WithCancel(context.Background())

@@ -33,6 +33,8 @@ type broker struct {
 	topics  []source.Topic
 	// paused takes requests and answers none. cutOff does not even let a connection be made.
 	paused, cutOff bool
+	// rejects accepts a new connection, and closes it after the first request.
+	rejects bool
 	// withholds leaves the partition out of the answer to a fetch.
 	withholds    bool
 	fetchVersion int16
@@ -74,7 +76,7 @@ func (n *network) change(do func()) {
 func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	n.Lock()
 	b := n.at[strings.TrimSuffix(address, ":9092")]
-	cutOff := b != nil && b.cutOff
+	cutOff, rejects := b != nil && b.cutOff, b != nil && b.rejects
 	n.Unlock()
 	switch {
 	case b == nil:
@@ -82,6 +84,13 @@ func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error)
 	case cutOff:
 		<-ctx.Done()
 		return nil, ctx.Err()
+	case rejects:
+		ours, theirs := net.Pipe()
+		go func() {
+			defer theirs.Close()
+			_, _ = readFrame(theirs)
+		}()
+		return ours, nil
 	}
 	return pipeTo(func(key, version int16, body []byte) []byte {
 		n.Lock()

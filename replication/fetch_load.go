@@ -15,6 +15,9 @@ import (
 // fetcher, which returns them when it has been quiet for a while. One partition cannot be divided, so if one partition fills the
 // responses, the added fetcher gets that partition and asks for larger responses.
 //
+// Responses are also full if the network or the disk is the limit. Further fetchers would then only make each response take longer. So a
+// fetcher gives partitions away only while it is nearly as fast as a single fetcher was.
+//
 // A fetcher gives partitions away only on its own goroutine, between two exchanges. So two fetchers never append to one partition at once.
 
 const (
@@ -23,6 +26,8 @@ const (
 	// A fetcher is saturated if it was busy for half of a window, and quiet if it was busy for less than an eighth.
 	saturatedPart = 2
 	quietPart     = 8
+	// A fetcher with less than keptSpeed of a single fetcher's speed shares a limit with the other fetchers.
+	keptSpeed = 0.75
 	// quietTime is how long an added fetcher must be quiet to end.
 	quietTime = time.Minute
 
@@ -66,20 +71,25 @@ const (
 type fetchLoad struct {
 	windowBegan time.Time
 	busy        time.Duration
+	bytes       int
 	quiet       time.Duration
+	// speed is the bytes for each busy second of the last saturated window.
+	speed float64
 }
 
 // note counts one exchange and its appends. It reports whether they have ended a window.
-func (l *fetchLoad) note(began, ended time.Time, busy time.Duration) (level loadLevel, windowEnded bool) {
+func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int) (level loadLevel, windowEnded bool) {
 	if l.windowBegan.IsZero() {
 		l.windowBegan = began
 	}
 	l.busy += busy
+	l.bytes += bytes
 	window := ended.Sub(l.windowBegan)
 	if window < loadWindow {
 		return loadOrdinary, false
 	}
-	busy, l.busy, l.windowBegan = l.busy, 0, ended
+	busy, bytes = l.busy, l.bytes
+	l.busy, l.bytes, l.windowBegan = 0, 0, ended
 	if busy >= window/quietPart {
 		l.quiet = 0
 	} else {
@@ -87,6 +97,7 @@ func (l *fetchLoad) note(began, ended time.Time, busy time.Duration) (level load
 	}
 	switch {
 	case busy >= window/saturatedPart:
+		l.speed = float64(bytes) / busy.Seconds()
 		return loadSaturated, true
 	case l.quiet >= quietTime:
 		return loadNeedless, true
@@ -104,7 +115,7 @@ func (f *fetcher) noteLoad(began, received time.Time) {
 	if f.wasFull() {
 		busy = ended.Sub(began)
 	}
-	level, windowEnded := f.load.note(began, ended, busy)
+	level, windowEnded := f.load.note(began, ended, busy, f.resp.recordBytes())
 	if f.resp.LimitsConnections {
 		level = loadNeedless
 	}
@@ -208,18 +219,32 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 	for fs.all[to] != nil {
 		to.added++
 	}
-	if to.added >= fs.most {
+	if f.singleSpeed == 0 || fs.isSingle(from) {
+		f.singleSpeed = f.load.speed
+	}
+	if to.added >= fs.most || f.load.speed < keptSpeed*f.singleSpeed {
 		return
 	}
 	given, responseMaxBytes := f.relief()
 	if len(given) == 0 || !fs.memory.Reserve(int64(responseMaxBytes)) {
 		return
 	}
-	fs.start(to, responseMaxBytes)
+	added := fs.start(to, responseMaxBytes)
+	added.singleSpeed = f.singleSpeed
 	for _, id := range given {
 		fs.move(id, to)
 	}
 	f.log.Debug().Int("partitions", len(given)).Msg("the fetcher is saturated, and gives partitions to another fetcher")
+}
+
+// isSingle reports whether no other fetcher shares the fetcher's load. The caller holds mu.
+func (fs *fetchers) isSingle(id fetcherID) bool {
+	for other := range fs.all {
+		if other != id && other.leader == id.leader && other.n == id.n {
+			return false
+		}
+	}
+	return true
 }
 
 // dissolve returns the partitions of an added fetcher to the first fetcher. The caller holds mu.

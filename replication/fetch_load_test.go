@@ -33,6 +33,8 @@ type distantLeader struct {
 	busy, batchBytes int
 	// isAhead says that the leader has committed more than it sends.
 	isAhead bool
+	// isNarrow says that the network is the limit, so that each further connection slows down the others.
+	isNarrow bool
 	// admits limits the connections.
 	admits, open int
 	// hasRejected is reported in each response.
@@ -78,8 +80,12 @@ func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *
 		}
 		l.asking[p.Partition] = c
 	}
+	takes := distantRoundTrip
+	if l.isNarrow {
+		takes *= time.Duration(l.open)
+	}
 	l.mu.Unlock()
-	err := backoff.Sleep(ctx, distantRoundTrip)
+	err := backoff.Sleep(ctx, takes)
 	l.mu.Lock()
 	*resp = FetchResponse{LimitsConnections: l.hasRejected}
 	for _, p := range req.Partitions {
@@ -151,6 +157,7 @@ func TestFetchersFollowTheLoad(t *testing.T) {
 		"the backlog of a single partition": {leader: &distantLeader{busy: 1, batchBytes: large, isAhead: true}, want: 1},
 		"the backlogs of two partitions":    {leader: &distantLeader{busy: 2, batchBytes: large, isAhead: true}, want: 2},
 		"full responses":                    {leader: &distantLeader{busy: 32, batchBytes: large}, want: 4},
+		"full responses on a narrow line":   {leader: &distantLeader{busy: 32, batchBytes: large, isNarrow: true}, want: 2},
 		"memory for one more response": {
 			leader: &distantLeader{busy: 32, batchBytes: large}, memoryLimit: fetcherMemoryPart * distantResponseBytes, want: 2,
 		},
@@ -167,6 +174,18 @@ func TestFetchersFollowTheLoad(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFetchersAreAddedWhenALineIsNoLongerTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes, isNarrow: true}
+		fs, _ := followDistantLeader(t, l, 0)
+		before := fetchersAfter(fs, 5*loadWindow)
+		l.set(func() { l.isNarrow = false })
+		if after := fetchersAfter(fs, 5*loadWindow); before != 2 || after != 4 {
+			t.Errorf("%d fetchers on the narrow line, and %d afterwards", before, after)
+		}
+	})
 }
 
 func TestAPartitionThatFillsTheResponsesGetsLargerResponses(t *testing.T) {

@@ -70,6 +70,8 @@ type runningFetcher struct {
 	stop context.CancelFunc
 	// given counts its partitions in fetchers.of. The fetcher itself may have dropped some of them.
 	given int
+	// singleSpeed is the speed of the last fetcher that carried this load alone, or 0 if that is unknown. fetchers.mu guards it.
+	singleSpeed float64
 }
 
 func newFetchers(o *Options, client string, throttle *throttle, brokerEpoch func() int64) *fetchers {

@@ -347,19 +347,23 @@ func TestPushesContinueAfterARejection(t *testing.T) {
 	x.do("commit", "p")
 }
 
-// TestStreamsWithAChangedTopology starts a new release of the application, and kills the old release once the new one waits.
+// TestStreamsWithAChangedTopology kills the application, and starts a new release before the old release is late with its heartbeat.
 func TestStreamsWithAChangedTopology(t *testing.T) {
 	needAll(t)
 	t.Setenv("JDK_JAVA_OPTIONS", "-Dcompat.level=WARN") // the application logs the status of its group
 	b := startDifferentBroker(t, streamsBroker...)
 	runShopOn(t, []string{b.Addr}, shopKind{harness.KafkaVersion, "streams", "at_least_once"}, func(s *shop) {
+		// With this interval, the killed members count as running for longer than a JVM needs to start.
+		setGroupConfig(t, b.Broker, s.prefix, "streams.session.timeout.ms", "45000")
+		setGroupConfig(t, b.Broker, s.prefix, "streams.heartbeat.interval.ms", "15000")
 		old := s.start("a")
 		s.await("the old release runs", s.upToDate(100))
+		s.end(old, syscall.SIGKILL)
+		setGroupConfig(t, b.Broker, s.prefix, "streams.heartbeat.interval.ms", "1000")
 		// The table of customers now uses its source topic in place of a changelog.
 		s.settings = []string{"topology.optimization=reuse.ktable.source.topics"}
 		changed := s.start("b")
 		s.await("the new release waits", func() bool { return strings.Contains(changed.m.Stderr(), "members with another topology") })
-		s.end(old, syscall.SIGKILL)
 		s.await("the new release runs", s.upToDate(100))
 		s.end(changed, syscall.SIGTERM)
 	})

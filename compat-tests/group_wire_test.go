@@ -90,7 +90,7 @@ func (m *rawMember) leave() {
 func TestAssignmentInterval(t *testing.T) {
 	onAll(t, func(t *testing.T, b *harness.Broker) {
 		topic := createTopic(t, b, 4)
-		interval := func(group, ms string) { t.Helper(); setAssignmentInterval(t, b, group, ms) }
+		interval := func(group, ms string) { t.Helper(); setGroupConfig(t, b, group, "consumer.assignment.interval.ms", ms) }
 		member := func(group, id string) *rawMember { return &rawMember{t: t, b: b, group: group, id: id, topic: topic} }
 		want := func(what string, m *rawMember, owned int, epoch int32) {
 			t.Helper()
@@ -139,13 +139,13 @@ func TestAssignmentInterval(t *testing.T) {
 	})
 }
 
-func setAssignmentInterval(t *testing.T, b *harness.Broker, group, ms string) {
+func setGroupConfig(t *testing.T, b *harness.Broker, group, key, value string) {
 	t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	c.Name, c.Value = "consumer.assignment.interval.ms", &ms
+	c.Name, c.Value = key, &value
 	r.Configs = append(r.Configs, c)
 	req.Resources = append(req.Resources, r)
 	resp, err := req.RequestWith(t.Context(), franz(t, b).Raw())
@@ -164,7 +164,7 @@ func setAssignmentInterval(t *testing.T, b *harness.Broker, group, ms string) {
 func TestConsumerGroupRecords(t *testing.T) {
 	onAll(t, func(t *testing.T, b *harness.Broker) {
 		topic, group := createTopic(t, b, 4), topicName(t)
-		setAssignmentInterval(t, b, group, "0")
+		setGroupConfig(t, b, group, "consumer.assignment.interval.ms", "0")
 		member := func(id string) *rawMember { return &rawMember{t: t, b: b, group: group, id: id, topic: topic} }
 		first, second, third, fourth := member("a"), member("b"), member("c"), member("d")
 		instance := "i"

@@ -25,8 +25,11 @@ func TestWhoClosedAConnection(t *testing.T) {
 		end func(ends)
 		// unread says that the connection still waits in a request.
 		unread, byPeer bool
+		// asksOnce says that the connection carries a single request.
+		asksOnce bool
 	}{
-		"the client closes": {end: func(e ends) { _ = e.client.Close() }, byPeer: true},
+		"the client closes":                        {end: func(e ends) { _ = e.client.Close() }, byPeer: true},
+		"the client closes after its only request": {asksOnce: true, end: func(e ends) { _ = e.client.Close() }},
 		"the client resets": {byPeer: true, end: func(e ends) {
 			_ = e.client.Conn.(*net.TCPConn).SetLinger(0)
 			_ = e.client.Close()
@@ -56,6 +59,9 @@ func TestWhoClosedAConnection(t *testing.T) {
 			t.Parallel()
 			e := ends{b: startBroker(t, nil)}
 			e.client = e.b.dialAs("kgo")
+			if !c.asksOnce {
+				e.client.ask(apiVersionsRequest(3))
+			}
 			e.b.s.mu.Lock()
 			for only := range e.b.s.conns {
 				e.server = only

@@ -51,6 +51,7 @@ func (c *conn) handle(frame []byte) error {
 	}
 	h.ClientID = c.clientID
 	c.countRequest(&h, len(frame))
+	c.closer.noteRequest()
 
 	r := b.NewRequest()
 	c.request = r

@@ -82,7 +82,10 @@ type entry struct {
 }
 
 // librdkafka's tests write to several partitions of topics that they do not create, and give share groups short locks.
-var librdkafkaProperties = []string{"num.partitions=4", "group.share.min.record.lock.duration.ms=1000"}
+var librdkafkaProperties = []string{
+	"num.partitions=4", "group.share.min.record.lock.duration.ms=1000",
+	"log.retention.ms=-1", // 0052 writes records with timestamps of 1970, which retention would delete before they are read
+}
 
 var suites = []suite{
 	{name: "franz-go", run: franzGo},

@@ -30,6 +30,7 @@ var notServed = map[int16]string{
 
 // served differently: at which listener, or for whom.
 var servedElse = map[int16]string{
+	0:  "Like Kafka, gregor lists v0 to v2 but rejects them",
 	1:  "Kafka's controllers also use it to replicate the metadata; gregor's controllers do not serve it",
 	71: pushed, 72: pushed,
 	58: "Carries the calls of gregor's nodes and commands, also to brokers. ApiVersions lists it only to those commands",

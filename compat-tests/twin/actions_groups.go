@@ -17,6 +17,7 @@ type member struct {
 	epoch    int32
 	topics   []string
 	owned    []tp
+	offered  []tp // the last assignment that the broker sent, even if the response was lost
 	protocol *string
 	peers    []string // known to a leader
 	conn     *conn
@@ -206,20 +207,33 @@ func (w *world) beat(i int) {
 	if w.odds(70) || full || m.epoch == 0 {
 		fields["Topics"] = w.nest(sorted(m.owned), nil)
 	}
-	switch r := w.ask(kmsg.ConsumerGroupHeartbeat, fields).(*kmsg.ConsumerGroupHeartbeatResponse); {
+	r := w.ask(kmsg.ConsumerGroupHeartbeat, fields).(*kmsg.ConsumerGroupHeartbeatResponse)
+	takesAssignment := false
+	if r.Assignment != nil {
+		// Only gregor repeats an assignment unasked. A member that took it after a lost response would send other requests than Kafka's member.
+		assigned := w.partitionsOf(r.Assignment)
+		takesAssignment = full || m.epoch == 0 || !slices.Equal(assigned, m.offered)
+		m.offered = assigned
+	}
+	switch {
 	case lost:
 	case r.ErrorCode != 0:
 		m.epoch, m.owned = 0, nil
+	case takesAssignment:
+		m.epoch, m.owned = r.MemberEpoch, m.offered
 	default:
-		if m.epoch = r.MemberEpoch; r.Assignment != nil {
-			m.owned = nil
-			for _, t := range r.Assignment.Topics {
-				for _, p := range t.Partitions {
-					m.owned = append(m.owned, tp{w.topicOf("", t.TopicID), int(p)})
-				}
-			}
+		m.epoch = r.MemberEpoch
+	}
+}
+
+func (w *world) partitionsOf(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) []tp {
+	var all []tp
+	for _, t := range a.Topics {
+		for _, p := range t.Partitions {
+			all = append(all, tp{w.topicOf("", t.TopicID), int(p)})
 		}
 	}
+	return sorted(all)
 }
 
 func (w *world) commitFields() M {

@@ -1,3 +1,5 @@
+//go:build !nosarama
+
 package compat
 
 import (

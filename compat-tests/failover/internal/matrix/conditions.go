@@ -18,6 +18,8 @@ type Condition struct {
 	abrupt bool
 	// refusesAll is set if all addresses refuse connections for a while.
 	refusesAll bool
+	// recreates is set if the topics are deleted and created again while the clients run.
+	recreates bool
 	// replicas has the brokers of each partition. If it is nil, each broker leads one partition and follows the others.
 	replicas [][]int32
 	// every is the time between two records of a partition, and defaultEvery if it is 0.
@@ -62,7 +64,7 @@ var Conditions = []Condition{
 	distant("round-trip-100", 100*time.Millisecond),
 	// Consumers notice a new topic by its leader epoch, so the old topic gets an epoch above 0.
 	{
-		Name: "topic-recreated", proxied: true, abrupt: true, earliest: true,
+		Name: "topic-recreated", proxied: true, abrupt: true, recreates: true, earliest: true,
 		before: []step{reassign(rotated(1, 2, 0)), fill(headStart)}, steps: []step{whileStalled(recreateTopics), wait(10 * time.Second)},
 	},
 	{Name: "topic-grows", steps: []step{addPartition, wait(20 * time.Second)}},

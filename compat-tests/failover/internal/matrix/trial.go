@@ -63,7 +63,7 @@ func newTrial(cluster Cluster, condition Condition, clients []Client, number int
 	for _, c := range clients {
 		cell := judge.Cell{
 			Place: judge.Place{Condition: t.Name, Client: c.Name}, Guarantee: c.guarantee, Consumer: c.consumes(),
-			Abrupt: t.abrupt, RefusesAll: t.refusesAll, RecordsPerSecond: partitions / t.everyOf(c).Seconds(),
+			Abrupt: t.abrupt, RefusesAll: t.refusesAll, Recreates: t.recreates, RecordsPerSecond: partitions / t.everyOf(c).Seconds(),
 		}
 		t.rows = append(t.rows, &row{Client: c, journal: score.NewJournal(0, 1, 2), cell: cell})
 	}

@@ -21,6 +21,8 @@ type Cell struct {
 	RecordsPerSecond float64
 	// RefusesAll says that the client could reach no broker for a while.
 	RefusesAll bool `json:",omitempty"`
+	// Recreates says that the topics were deleted and created again while the client ran.
+	Recreates bool `json:",omitempty"`
 
 	Pause          time.Duration
 	Lost, Repeated int

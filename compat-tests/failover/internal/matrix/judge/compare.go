@@ -69,8 +69,10 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	if !c.Consumer {
 		count("records stored twice", c.Repeated, kafka.Repeated, repeated)
 	}
+	// On any broker, a consumer may keep its old position in a recreated topic, unless it happens to join its group again.
+	mayKeepPosition := c.Consumer && c.Recreates
+	harmsData = (len(reasons) > 0 && !mayKeepPosition) || c.Evicted > 0
 	check(c.Evicted > 0, "live members evicted early: %d", c.Evicted)
-	harmsData = len(reasons) > 0
 	// If the client does not work on Kafka, only harm to data and an exit are worse.
 	if kafka.Exited || kafka.Stuck {
 		check(c.Exited && !kafka.Exited, "exited")

@@ -17,13 +17,14 @@ var here = Place{"reset", "some-client"}
 func pair(client, gregor, kafka Cell) (Results, []Cell) {
 	for _, c := range []*Cell{&gregor, &kafka} {
 		c.Place, c.RecordsPerSecond = here, 3
-		c.Guarantee, c.Consumer, c.Abrupt = client.Guarantee, client.Consumer, client.Abrupt
+		c.Guarantee, c.Consumer, c.Abrupt, c.Recreates = client.Guarantee, client.Consumer, client.Abrupt, client.Recreates
 	}
 	return Results{Cells: []Cell{gregor}}, []Cell{kafka}
 }
 
 var (
 	consumer      = Cell{Consumer: true, Abrupt: true}
+	onNewTopic    = Cell{Consumer: true, Abrupt: true, Recreates: true}
 	plannedAcks1  = Cell{Guarantee: score.AcksOne}
 	abruptAcks1   = Cell{Guarantee: score.AcksOne, Abrupt: true}
 	abruptAcksAll = Cell{Guarantee: score.AtLeastOnce, Abrupt: true}
@@ -79,6 +80,9 @@ func TestSecondTrialClearsOnlyWhatHarmsNoData(t *testing.T) {
 		{"stuck once", consumer, Cell{Stuck: true}, Cell{}, true, false},
 		{"stuck twice", consumer, Cell{Stuck: true}, Cell{Stuck: true}, true, true},
 		{"a loss", consumer, Cell{Lost: 1}, Cell{}, false, true},
+		{"an old position in a new topic, once", onNewTopic, Cell{Lost: 231}, Cell{}, true, false},
+		{"an old position in a new topic, twice", onNewTopic, Cell{Lost: 231}, Cell{Lost: 216}, true, true},
+		{"a producer's loss in a new topic", Cell{Guarantee: score.ExactlyOnce, Recreates: true}, Cell{Lost: 1}, Cell{}, false, true},
 		{"a duplicate", plannedAcks1, Cell{Repeated: 1}, Cell{}, false, true},
 	} {
 		gregor, kafka := pair(c.client, c.first, Cell{})

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -31,19 +32,31 @@ func TestSmallContainer(t *testing.T) {
 	if !harness.Full() && *clientsFlag != "all" {
 		t.Skip("it keeps all processors busy for half a minute: make test-full runs it")
 	}
-	t.Run("this host", floodSmallContainer)
+	t.Run("this host", func(t *testing.T) { floodSmallContainer(t, 0) })
 	t.Run("64 cores", func(t *testing.T) {
-		t.Setenv("GOMAXPROCS", "64") // as with a memory limit, but no CPU limit
-		floodSmallContainer(t)
+		const cores = 64
+		t.Setenv("GOMAXPROCS", strconv.Itoa(cores)) // as with a memory limit, but no CPU limit
+		// Where 64 threads share a few CPUs, a garbage collection takes up to 300 ms, and the other threads allocate meanwhile.
+		// See "Few CPUs for many threads" in docs/reference/limits.md.
+		overshoot := 0
+		if runtime.NumCPU() < cores {
+			overshoot = 128 << 20
+		}
+		floodSmallContainer(t, overshoot)
 	})
 }
 
-func floodSmallContainer(t *testing.T) {
-	const limit = 256 << 20
+// floodSmallContainer lets the broker exceed the container's memory by overshoot bytes. The broker's budgets stay the same.
+func floodSmallContainer(t *testing.T, overshoot int) {
+	// In a container with this limit, gregor leaves 48 MiB for the memory that the garbage collector does not count.
+	const limit, collectorLimit = 256 << 20, 208 << 20
 	// Where the test may make a control group, the kernel ends a process that takes more.
-	inside := controlGroup(t, limit)
+	inside := ""
+	if overshoot == 0 {
+		inside = controlGroup(t, limit)
+	}
 	if inside == "" {
-		t.Setenv("GOMEMLIMIT", strconv.Itoa(limit/10*9))
+		t.Setenv("GOMEMLIMIT", strconv.Itoa(collectorLimit))
 	}
 	b := small(t, inside)
 	c, err := wire.Dial(b.Addr)
@@ -81,7 +94,7 @@ func floodSmallContainer(t *testing.T) {
 	}
 	most := resident(t, b)
 	t.Logf("%d round trips meanwhile, %d MiB at most", served, most>>20)
-	if most > limit {
+	if most > limit+overshoot {
 		t.Errorf("it took %d MiB", most>>20)
 	}
 }

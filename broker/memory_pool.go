@@ -28,7 +28,8 @@ const (
 // bufferPool keeps buffers for the next request. They are free of pointers, so the
 // collector does not scan them, and are not cleared between uses.
 type bufferPool struct {
-	inputs sync.Pool // *buffer of inputSize
+	inputs  sync.Pool // *buffer of inputSize
+	garbage *garbageGate
 
 	mu   sync.Mutex
 	out  int64 // bytes of buffers in use, inputs excluded
@@ -44,7 +45,10 @@ type bufferPool struct {
 }
 
 func newBufferPool(keep int64) bufferPool {
-	return bufferPool{keep: keep, inputs: sync.Pool{New: func() any { return &buffer{b: make([]byte, inputSize)} }}}
+	return bufferPool{
+		keep: keep, garbage: newGarbageGate(),
+		inputs: sync.Pool{New: func() any { return &buffer{b: make([]byte, inputSize)} }},
+	}
 }
 
 func (p *bufferPool) input() *buffer     { return p.inputs.Get().(*buffer) }
@@ -75,10 +79,13 @@ func (p *bufferPool) get(n int) *buffer {
 		b = p.takeLocked(classOf(n))
 	}
 	p.mu.Unlock()
-	if b == nil {
-		b = &buffer{b: make([]byte, size)} // outside the lock: clearing megabytes takes long
+	if b != nil {
+		return b
 	}
-	return b
+	if size > freeWork {
+		p.garbage.admit(int64(size))
+	}
+	return &buffer{b: make([]byte, size)} // outside the lock: clearing megabytes takes long
 }
 
 func (p *bufferPool) takeLocked(class int) *buffer {

@@ -103,6 +103,7 @@ func (c *conn) Take(n int) error {
 	if err := c.claimMore(c.sharesOfWork(more), more); err != nil {
 		return err
 	}
+	c.s.mem.garbage.admit(more)
 	c.awaitTurn()
 	if c.claimed == 0 {
 		background.Handover() // a request with that many elements takes long

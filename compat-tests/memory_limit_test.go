@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -32,29 +31,18 @@ func TestSmallContainer(t *testing.T) {
 	if !harness.Full() && *clientsFlag != "all" {
 		t.Skip("it keeps all processors busy for half a minute: make test-full runs it")
 	}
-	t.Run("this host", func(t *testing.T) { floodSmallContainer(t, 0) })
+	t.Run("this host", floodSmallContainer)
 	t.Run("64 cores", func(t *testing.T) {
-		const cores = 64
-		t.Setenv("GOMAXPROCS", strconv.Itoa(cores)) // as with a memory limit, but no CPU limit
-		// Where 64 threads share a few CPUs, a garbage collection takes up to 300 ms, and the other threads allocate meanwhile.
-		// See "Few CPUs for many threads" in docs/reference/limits.md.
-		overshoot := 0
-		if runtime.NumCPU() < cores {
-			overshoot = 128 << 20
-		}
-		floodSmallContainer(t, overshoot)
+		t.Setenv("GOMAXPROCS", "64") // as with a memory limit, but no CPU limit
+		floodSmallContainer(t)
 	})
 }
 
-// floodSmallContainer lets the broker exceed the container's memory by overshoot bytes. The broker's budgets stay the same.
-func floodSmallContainer(t *testing.T, overshoot int) {
+func floodSmallContainer(t *testing.T) {
 	// In a container with this limit, gregor leaves 48 MiB for the memory that the garbage collector does not count.
 	const limit, collectorLimit = 256 << 20, 208 << 20
 	// Where the test may make a control group, the kernel ends a process that takes more.
-	inside := ""
-	if overshoot == 0 {
-		inside = controlGroup(t, limit)
-	}
+	inside := controlGroup(t, limit)
 	if inside == "" {
 		t.Setenv("GOMEMLIMIT", strconv.Itoa(collectorLimit))
 	}
@@ -94,7 +82,7 @@ func floodSmallContainer(t *testing.T, overshoot int) {
 	}
 	most := resident(t, b)
 	t.Logf("%d round trips meanwhile, %d MiB at most", served, most>>20)
-	if most > limit+overshoot {
+	if most > limit {
 		t.Errorf("it took %d MiB", most>>20)
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/histogram"
 )
 
 // keys bounds the API keys that are counted apart.
@@ -107,10 +109,10 @@ func (m *Metrics) closed(err error) {
 // Open is the number of connections open now.
 func (m *Metrics) Open() int64 { return m.open.Load() }
 
-// ProduceTimes returns how many Produce requests the server has completed, and how long they took together.
-func (s *Server) ProduceTimes() (requests int64, took time.Duration) {
+// ProduceTimes returns how long the Produce requests took that the server has completed.
+func (s *Server) ProduceTimes() histogram.Durations {
 	sum := s.o.Metrics.api(keyProduce)
-	return sum.requests, time.Duration(sum.nanos)
+	return histogram.Durations{Bounds: latencyBounds[:], Counts: sum.buckets[:], Sum: time.Duration(sum.nanos)}
 }
 
 // SendfileBytes is the number of bytes that went from files to sockets without

@@ -7,10 +7,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/histogram"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/liveness"
@@ -80,9 +80,9 @@ func (n *Node) logEnds(ids []metadata.PartitionID) []controller.ReplicaEnd {
 	return ends
 }
 
-func (n *Node) produceTimes() (requests int64, took time.Duration) {
+func (n *Node) produceTimes() histogram.Durations {
 	if !n.serverMade.Load() {
-		return 0, 0
+		return histogram.Durations{}
 	}
 	return n.server.ProduceTimes()
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/histogram"
 	"github.com/gregor-broker/gregor/internal/pace"
 )
 
@@ -21,15 +22,20 @@ const (
 	// by a tenth in each step.
 	healingRest       = 10 * time.Second
 	healingGrowthPart = 10
-	// Producers have slowed down if their requests take a quarter and a millisecond longer than without the second rate.
+	// Producers have slowed down if, compared to the time without the second rate, the mean of their requests has risen by a quarter, or the
+	// 99th percentile has doubled. Each must rise by a millisecond more than that.
 	slowdownPart  = 4
+	tailQuantile  = 0.99
+	tailFactor    = 2
 	leastSlowdown = time.Millisecond
+	// leastTailRequests is the fewest requests of a step that have a 99th percentile. With fewer, one slow request would decide.
+	leastTailRequests = 100
 	// healingGap is the time without healing after which the rate begins at 0 again.
 	healingGap = 30 * time.Second
 )
 
-// ProduceTimes returns how many Produce requests the broker has served, and how long they took together.
-type ProduceTimes func() (requests int64, took time.Duration)
+// ProduceTimes returns how long the Produce requests took that the broker has served since its start.
+type ProduceTimes func() histogram.Durations
 
 // healingRate is the second rate of one moveThrottle. The copies that ask for a pause drive its steps, so it needs no goroutine.
 type healingRate struct {
@@ -44,9 +50,8 @@ type healingRate struct {
 	charged   int64
 	stepped   time.Duration
 	restUntil time.Duration
-	// requests and took are the ProduceTimes at the last step. usual is the mean time of a request when the rate was last 0.
-	requests    int64
-	took, usual time.Duration
+	// served is the ProduceTimes at the last step. usual has the requests of the last step in which the rate was 0.
+	served, usual histogram.Durations
 }
 
 func newHealingRate(elapsed func() time.Duration, produceTimes ProduceTimes) *healingRate {
@@ -94,19 +99,21 @@ func (h *healingRate) charge(bytes int64) bool {
 
 // step changes the rate by what has happened since the last step. The caller holds mu.
 func (h *healingRate) step(now time.Duration) {
-	mean, produced := h.meanProduceTime()
+	served := h.produceTimes()
+	recent := served.Since(h.served)
+	h.served = served
 	if h.stepped == 0 || now-h.stepped >= healingGap {
-		// Healing begins. The mean covers all the time before, so the next step measures what is usual now.
-		h.rate, h.restUntil, h.usual = 0, 0, 0
+		// Healing begins. The recent requests cover all the time before, so the next step measures what is usual now.
+		h.rate, h.restUntil, h.usual = 0, 0, histogram.Durations{}
 		h.stepped, h.charged = now, 0
 		return
 	}
-	if produced && h.rate == 0 {
-		h.usual = mean
+	if recent.Count() > 0 && h.rate == 0 {
+		h.usual = recent
 	}
 	used := int64(float64(h.charged) / (now - h.stepped).Seconds())
 	switch {
-	case produced && mean > h.usual+h.usual/slowdownPart+leastSlowdown:
+	case hasSlowedDown(recent, h.usual):
 		h.restUntil = now + healingRest
 		if h.rate = min(h.rate, used) / 2; h.rate < h.first {
 			h.rate = 0
@@ -124,12 +131,9 @@ func (h *healingRate) step(now time.Duration) {
 	h.pacer.SetRate(float64(max(h.rate, 1)))
 }
 
-// meanProduceTime covers the requests since its last call. The caller holds mu.
-func (h *healingRate) meanProduceTime() (mean time.Duration, produced bool) {
-	requests, took := h.produceTimes()
-	if produced = requests > h.requests; produced {
-		mean = (took - h.took) / time.Duration(requests-h.requests)
+func hasSlowedDown(recent, usual histogram.Durations) bool {
+	if recent.Mean() > usual.Mean()+usual.Mean()/slowdownPart+leastSlowdown {
+		return true
 	}
-	h.requests, h.took = requests, took
-	return mean, produced
+	return recent.Count() >= leastTailRequests && recent.Quantile(tailQuantile) > tailFactor*usual.Quantile(tailQuantile)+leastSlowdown
 }

@@ -1,19 +1,24 @@
 package replication
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/histogram"
 )
 
-// healingBroker copies responses of 1 MB as fast as its throttle and its hardware allow. Its producers' requests take 5 ms, and 20 ms
+// healingBroker copies responses of 1 MB as fast as its throttle and its hardware allow. Its producers' requests take 2 ms, and 20 ms
 // while it copies more than they leave room for.
 type healingBroker struct {
 	hardware, room int64
 	hasProducers   bool
+	// onlyTail says that only one of 50 requests is slow without room, which hardly moves the mean.
+	onlyTail bool
 
-	now, took, slow time.Duration
-	requests        int64
-	throttle        *moveThrottle
+	now, slow time.Duration
+	served    histogram.Durations
+	throttle  *moveThrottle
 }
 
 const (
@@ -22,8 +27,12 @@ const (
 )
 
 func (b *healingBroker) start(mayExceed bool) *healingBroker {
+	b.served.Bounds = []time.Duration{time.Millisecond, 2500 * time.Microsecond, 10 * time.Millisecond, 25 * time.Millisecond, time.Second}
+	b.served.Counts = make([]int64, len(b.served.Bounds)+1)
 	b.throttle = newMoveThrottle(func() time.Duration { return b.now })
-	b.throttle.healing = newHealingRate(func() time.Duration { return b.now }, func() (int64, time.Duration) { return b.requests, b.took })
+	b.throttle.healing = newHealingRate(func() time.Duration { return b.now }, func() histogram.Durations {
+		return b.served.Since(histogram.Durations{}) // a copy
+	})
 	b.throttle.setLimit(throttledRate)
 	b.throttle.letHealingExceed(mayExceed)
 	return b
@@ -45,16 +54,34 @@ func (b *healingBroker) copyFor(d time.Duration, heal ...bool) []int64 {
 			}
 		}
 		if b.hasProducers {
-			b.requests, b.took = b.requests+1, b.took+5*time.Millisecond
-		}
-		if b.hasProducers && sent > b.room/ticks {
-			b.took, b.slow = b.took+15*time.Millisecond, b.slow+healingTick
+			b.produce(sent > b.room/ticks)
 		}
 	}
 	for i := range rates {
 		rates[i] /= int64(d / time.Second)
 	}
 	return rates
+}
+
+// produce serves the requests of one tick.
+func (b *healingBroker) produce(overloaded bool) {
+	const requests = 50
+	var slow int64
+	if overloaded {
+		b.slow += healingTick
+		slow = requests
+		if b.onlyTail {
+			slow = 1
+		}
+	}
+	b.serve(requests-slow, 2*time.Millisecond)
+	b.serve(slow, 20*time.Millisecond)
+}
+
+func (b *healingBroker) serve(requests int64, each time.Duration) {
+	bucket, _ := slices.BinarySearch(b.served.Bounds, each)
+	b.served.Counts[bucket] += requests
+	b.served.Sum += time.Duration(requests) * each
 }
 
 func TestHealingUsesTheRoomThatProducersLeave(t *testing.T) {
@@ -65,6 +92,7 @@ func TestHealingUsesTheRoomThatProducersLeave(t *testing.T) {
 	}{
 		"an idle broker":              {broker: healingBroker{hardware: 1e9}, heal: true, least: 950e6, most: 1e9},
 		"room for 400 MB/s":           {broker: healingBroker{hardware: 1e9, room: 400e6, hasProducers: true}, heal: true, least: 200e6, most: 400e6},
+		"only the tail is slow":       {broker: healingBroker{hardware: 1e9, room: 400e6, hasProducers: true, onlyTail: true}, heal: true, least: 200e6, most: 400e6},
 		"room only for the throttle":  {broker: healingBroker{hardware: 1e9, room: 60e6, hasProducers: true}, heal: true, least: 40e6, most: 50e6},
 		"the operator has set a rate": {broker: healingBroker{hardware: 1e9}, isSet: true, heal: true, least: 39e6, most: 41e6},
 		"a move that does not heal":   {broker: healingBroker{hardware: 1e9}, least: 39e6, most: 41e6},
@@ -109,7 +137,8 @@ func TestSettingTheThrottleEndsFastHealingAtOnce(t *testing.T) {
 func TestAnEarlierSlowPeriodExcusesNoSlowdown(t *testing.T) {
 	for _, age := range []time.Duration{2 * healingStep, time.Hour} {
 		b := (&healingBroker{hardware: 1e9, room: 400e6, hasProducers: true}).start(true)
-		b.now, b.requests, b.took = age, 100, time.Minute
+		b.now = age
+		b.serve(100, 600*time.Millisecond)
 		if rate := b.copyFor(time.Minute, true)[0]; rate > b.room {
 			t.Errorf("%d MB/s", rate/1e6)
 		}

@@ -214,6 +214,7 @@ var layers = map[string]layer{
 	"internal/notation":      {ours: []string{"internal/offsetreset"}},
 	"internal/spelling":      {},
 	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
+	"internal/histogram":     {},
 	"internal/pace":          {},
 	"internal/timeleft":      {},
 	"internal/timetext":      {},

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/histogram"
 )
 
 // quantiles are those of Kafka's histograms, by their labels.
@@ -31,29 +33,10 @@ func (c *Collector) requestTimes(out *series) {
 		if slices.Max(total) == 0 && api != "Produce" && api != "Fetch" && api != "Metadata" {
 			continue
 		}
-		recent := slices.Clone(total)
-		for i, n := range l.from[api] {
-			recent[i] -= n
-		}
+		recent := histogram.Durations{Bounds: bounds, Counts: total}.Since(histogram.Durations{Counts: l.from[api]})
 		for label, q := range quantiles {
 			out.gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from request to response in the last minute or so, estimated from a histogram.",
-				quantile(bounds, recent, q).Seconds()*1000, []string{"request", "quantile"}, api, label)
+				recent.Quantile(q).Seconds()*1000, []string{"request", "quantile"}, api, label)
 		}
 	}
-}
-
-// quantile interpolates inside a bucket. The last count is of what lies above all bounds.
-func quantile(bounds []time.Duration, counts []int64, q float64) (lower time.Duration) {
-	var rank float64
-	for _, n := range counts {
-		rank += q * float64(n)
-	}
-	for i, upper := range bounds {
-		n := float64(counts[i])
-		if rank <= n {
-			return lower + time.Duration(float64(upper-lower)*rank/max(n, 1))
-		}
-		rank, lower = rank-n, upper
-	}
-	return lower
 }

@@ -48,6 +48,28 @@ func TestARejectionBesideAWorkingConnectionLimitsThatBroker(t *testing.T) {
 	})
 }
 
+// A fetcher reconnects when it takes over the partitions of the added fetchers.
+func TestARepeatedRejectionAlsoCountsForNewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, s := threeBrokers(t)
+		l := s.Leader(1, "copier")
+		defer l.Close()
+		isLimited(t, l)
+		for _, isRepeated := range []bool{false, true} {
+			rejectOnce(t, n, s)
+			isLimited(t, l)
+			l.Close()
+			if isLimited(t, l) != isRepeated {
+				t.Errorf("the rejection is repeated: %t; the new connection is limited: %t", isRepeated, !isRepeated)
+			}
+		}
+		time.Sleep(10 * time.Minute) // simulated time
+		if isLimited(t, l) {
+			t.Error("the rejections still count")
+		}
+	})
+}
+
 // A TCP proxy accepts and closes connections while its broker is down.
 func TestARestartBehindAProxyIsNoLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

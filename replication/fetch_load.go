@@ -16,7 +16,10 @@ import (
 // responses, the added fetcher gets that partition and asks for larger responses.
 //
 // Responses are also full if the network or the disk is the limit. Further fetchers would then only make each response take longer. So a
-// fetcher gives partitions away only while it is nearly as fast as a single fetcher was.
+// fetcher with slow responses gives partitions away only while it is nearly as fast as a single fetcher was. Faster responses skip that
+// comparison, because the network or the leader may have changed since the single fetcher was measured.
+//
+// Quiet fetchers end one at a time, because their load together can be too much for the first fetcher.
 //
 // A fetcher gives partitions away only on its own goroutine, between two exchanges. So two fetchers never append to one partition at once.
 
@@ -28,8 +31,12 @@ const (
 	quietPart     = 8
 	// A fetcher with less than keptSpeed of a single fetcher's speed shares a limit with the other fetchers.
 	keptSpeed = 0.75
+	// slowResponse is a third of a request's default timeout.
+	slowResponse = 10 * time.Second
 	// quietTime is how long an added fetcher must be quiet to end.
 	quietTime = time.Minute
+	// settleTime lets the first fetcher show whether it can carry the partitions of a fetcher that has ended.
+	settleTime = 10 * time.Second
 
 	// With three replicas, following takes about a third of a broker's CPU time, and a fetcher can use one core.
 	coresPerFetcher      = 4
@@ -63,8 +70,10 @@ type loadLevel uint8
 const (
 	loadOrdinary loadLevel = iota
 	loadSaturated
-	// loadNeedless is a fetcher that has been quiet for quietTime, whose connection fails, or whose leader limits connections.
-	loadNeedless
+	// loadQuiet is a fetcher that has been quiet for quietTime.
+	loadQuiet
+	// loadUnwelcome is a fetcher whose connection fails, or whose leader limits connections.
+	loadUnwelcome
 )
 
 // fetchLoad belongs to the fetcher's goroutine. A fetcher is busy while it appends, and while it waits for a full response.
@@ -75,6 +84,8 @@ type fetchLoad struct {
 	quiet       time.Duration
 	// speed is the bytes for each busy second of the last saturated window.
 	speed float64
+	// lastExchange is how long the last exchange and its appends took.
+	lastExchange time.Duration
 }
 
 // note counts one exchange and its appends. It reports whether they have ended a window.
@@ -82,6 +93,7 @@ func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int) 
 	if l.windowBegan.IsZero() {
 		l.windowBegan = began
 	}
+	l.lastExchange = ended.Sub(began)
 	l.busy += busy
 	l.bytes += bytes
 	window := ended.Sub(l.windowBegan)
@@ -100,7 +112,7 @@ func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int) 
 		l.speed = float64(bytes) / busy.Seconds()
 		return loadSaturated, true
 	case l.quiet >= quietTime:
-		return loadNeedless, true
+		return loadQuiet, true
 	}
 	return loadOrdinary, true
 }
@@ -117,7 +129,7 @@ func (f *fetcher) noteLoad(began, received time.Time) {
 	}
 	level, windowEnded := f.load.note(began, ended, busy, f.resp.recordBytes())
 	if f.resp.LimitsConnections {
-		level = loadNeedless
+		level = loadUnwelcome
 	}
 	if level != loadOrdinary {
 		f.onLoad(level)
@@ -207,10 +219,20 @@ func (fs *fetchers) followLoad(id fetcherID, f *runningFetcher, level loadLevel)
 	switch {
 	case fs.done || fs.all[id] != f:
 	case level == loadSaturated && !fs.config.IsSet("num.replica.fetchers"):
+		f.adoptsAfter = time.Now().Add(quietTime)
 		fs.split(id, f)
-	case level == loadNeedless && id.added > 0:
+	case id.added == 0:
+	case level == loadUnwelcome:
+		fs.dissolve(id)
+	case level == loadQuiet && fs.firstMayAdopt(id):
 		fs.dissolve(id)
 	}
+}
+
+// firstMayAdopt reports whether a quiet fetcher may return its partitions now. The caller holds mu.
+func (fs *fetchers) firstMayAdopt(from fetcherID) bool {
+	first := fs.all[fetcherID{leader: from.leader, n: from.n}]
+	return first == nil || !time.Now().Before(first.adoptsAfter)
 }
 
 // split gives some of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
@@ -222,7 +244,8 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 	if f.singleSpeed == 0 || fs.isSingle(from) {
 		f.singleSpeed = f.load.speed
 	}
-	if to.added >= fs.most || f.load.speed < keptSpeed*f.singleSpeed {
+	sharesALimit := f.load.speed < keptSpeed*f.singleSpeed
+	if to.added >= fs.most || sharesALimit && f.load.lastExchange >= slowResponse {
 		return
 	}
 	given, responseMaxBytes := f.relief()
@@ -253,6 +276,7 @@ func (fs *fetchers) dissolve(from fetcherID) {
 	if fs.all[first] == nil {
 		fs.start(first, 0)
 	}
+	fs.all[first].adoptsAfter = time.Now().Add(settleTime)
 	var all []PartitionID
 	for id, choice := range fs.of {
 		if choice.fetcherID == from {

@@ -35,6 +35,8 @@ type distantLeader struct {
 	isAhead bool
 	// isNarrow says that the network is the limit, so that each further connection slows down the others.
 	isNarrow bool
+	// roundTrip replaces distantRoundTrip.
+	roundTrip time.Duration
 	// admits limits the connections.
 	admits, open int
 	// hasRejected is reported in each response.
@@ -80,13 +82,16 @@ func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *
 		}
 		l.asking[p.Partition] = c
 	}
-	takes := distantRoundTrip
-	if l.isNarrow {
-		takes *= time.Duration(l.open)
+	takes := cmp.Or(l.roundTrip, distantRoundTrip)
+	sleep := func(d time.Duration) error {
+		l.mu.Unlock()
+		defer l.mu.Lock()
+		return backoff.Sleep(ctx, d)
 	}
-	l.mu.Unlock()
-	err := backoff.Sleep(ctx, takes)
-	l.mu.Lock()
+	err := sleep(takes)
+	if err == nil && l.isNarrow {
+		err = sleep(takes * time.Duration(l.open-1)) // also for the connections that were opened meanwhile
+	}
 	*resp = FetchResponse{LimitsConnections: l.hasRejected}
 	for _, p := range req.Partitions {
 		delete(l.asking, p.Partition)
@@ -157,7 +162,6 @@ func TestFetchersFollowTheLoad(t *testing.T) {
 		"the backlog of a single partition": {leader: &distantLeader{busy: 1, batchBytes: large, isAhead: true}, want: 1},
 		"the backlogs of two partitions":    {leader: &distantLeader{busy: 2, batchBytes: large, isAhead: true}, want: 2},
 		"full responses":                    {leader: &distantLeader{busy: 32, batchBytes: large}, want: 4},
-		"full responses on a narrow line":   {leader: &distantLeader{busy: 32, batchBytes: large, isNarrow: true}, want: 2},
 		"memory for one more response": {
 			leader: &distantLeader{busy: 32, batchBytes: large}, memoryLimit: fetcherMemoryPart * distantResponseBytes, want: 2,
 		},
@@ -178,12 +182,43 @@ func TestFetchersFollowTheLoad(t *testing.T) {
 
 func TestFetchersAreAddedWhenALineIsNoLongerTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes, isNarrow: true}
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes, isNarrow: true, roundTrip: slowResponse}
 		fs, _ := followDistantLeader(t, l, 0)
-		before := fetchersAfter(fs, 5*loadWindow)
+		before := fetchersAfter(fs, 10*slowResponse)
 		l.set(func() { l.isNarrow = false })
-		if after := fetchersAfter(fs, 5*loadWindow); before != 2 || after != 4 {
+		if after := fetchersAfter(fs, 5*slowResponse); before != 2 || after != 4 {
 			t.Errorf("%d fetchers on the narrow line, and %d afterwards", before, after)
+		}
+	})
+}
+
+func TestFetchersAreAddedAfterTheRoundTripHasGrown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes}
+		fs, _ := followDistantLeader(t, l, 0)
+		before := fetchersAfter(fs, loadWindow+distantRoundTrip/2)
+		l.set(func() { l.roundTrip = 2 * distantRoundTrip })
+		if after := fetchersAfter(fs, 5*loadWindow); before != 2 || after != 4 {
+			t.Errorf("%d fetchers with the short round trip, and %d with the long one", before, after)
+		}
+	})
+}
+
+// Each fetcher can be quiet although one fetcher could not carry all of their load.
+func TestQuietFetchersEndOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes}
+		fs, _ := followDistantLeader(t, l, 0)
+		running := fetchersAfter(fs, 5*loadWindow)
+		l.set(func() { l.batchBytes = 1 })
+		for range 3 * quietTime / (5 * loadWindow) {
+			before := running
+			if running = fetchersAfter(fs, 5*loadWindow); running < before-1 {
+				t.Fatalf("%d of %d fetchers have ended together", before-running, before)
+			}
+		}
+		if running != 1 {
+			t.Errorf("%d fetchers long after the load", running)
 		}
 	})
 }

@@ -341,7 +341,7 @@ func (f *fetcher) backOff(ctx context.Context, err error) {
 	f.noteExchange(err)
 	f.noteFailedExchange()
 	if f.onLoad != nil {
-		f.onLoad(loadNeedless) // the leader may admit no further connection
+		f.onLoad(loadUnwelcome) // the leader may admit no further connection
 	}
 	f.sleep(ctx, f.cfg.pause(f.failures))
 	f.failures++

@@ -72,6 +72,8 @@ type runningFetcher struct {
 	given int
 	// singleSpeed is the speed of the last fetcher that carried this load alone, or 0 if that is unknown. fetchers.mu guards it.
 	singleSpeed float64
+	// adoptsAfter is when a first fetcher takes the partitions of a quiet fetcher again. fetchers.mu guards it.
+	adoptsAfter time.Time
 }
 
 func newFetchers(o *Options, client string, throttle *throttle, brokerEpoch func() int64) *fetchers {

@@ -35,8 +35,8 @@ const (
 	slowResponse = 10 * time.Second
 	// quietTime is how long an added fetcher must be quiet to end.
 	quietTime = time.Minute
-	// settleTime lets the first fetcher show whether it can carry the partitions of a fetcher that has ended.
-	settleTime = 10 * time.Second
+	// adoptionTime lets the first fetcher show whether it can carry the partitions of a fetcher that has ended.
+	adoptionTime = 10 * time.Second
 
 	// With three replicas, following takes about a third of a broker's CPU time, and a fetcher can use one core.
 	coresPerFetcher      = 4
@@ -276,7 +276,7 @@ func (fs *fetchers) dissolve(from fetcherID) {
 	if fs.all[first] == nil {
 		fs.start(first, 0)
 	}
-	fs.all[first].adoptsAfter = time.Now().Add(settleTime)
+	fs.all[first].adoptsAfter = time.Now().Add(adoptionTime)
 	var all []PartitionID
 	for id, choice := range fs.of {
 		if choice.fetcherID == from {

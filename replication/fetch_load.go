@@ -219,7 +219,6 @@ func (fs *fetchers) followLoad(id fetcherID, f *runningFetcher, level loadLevel)
 	switch {
 	case fs.done || fs.all[id] != f:
 	case level == loadSaturated && !fs.config.IsSet("num.replica.fetchers"):
-		f.adoptsAfter = time.Now().Add(quietTime)
 		fs.split(id, f)
 	case id.added == 0:
 	case level == loadUnwelcome:

@@ -31,6 +31,8 @@ type distantLeader struct {
 	mu sync.Mutex
 	// busy is the number of partitions that have records, and batchBytes the size of their batches.
 	busy, batchBytes int
+	// idle is the number of the first partitions that have no records after all.
+	idle int
 	// isAhead says that the leader has committed more than it sends.
 	isAhead bool
 	// isNarrow says that the network is the limit, so that each further connection slows down the others.
@@ -95,7 +97,7 @@ func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *
 	*resp = FetchResponse{LimitsConnections: l.hasRejected}
 	for _, p := range req.Partitions {
 		delete(l.asking, p.Partition)
-		if int(p.Partition) < l.busy && resp.recordBytes() < distantResponseBytes {
+		if index := int(p.Partition); index >= l.idle && index < l.busy && resp.recordBytes() < distantResponseBytes {
 			resp.Partitions = append(resp.Partitions, l.batchAt(p))
 		}
 	}
@@ -219,6 +221,34 @@ func TestQuietFetchersEndOneAtATime(t *testing.T) {
 		}
 		if running != 1 {
 			t.Errorf("%d fetchers long after the load", running)
+		}
+	})
+}
+
+func TestQuietFetchersMakeRoomForASaturatedFetcher(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes, isAhead: true}
+		fs, _ := followDistantLeader(t, l, 0)
+		if got := fetchersAfter(fs, 5*loadWindow); got != int(fs.most) {
+			t.Fatalf("%d fetchers under load", got)
+		}
+		// The old partitions become idle, and the first fetcher gets new ones with a backlog.
+		const old, all = 32, 40
+		l.set(func() { l.idle, l.busy = old, all })
+		for index := int32(old); index < all; index++ {
+			fs.follow(follower(t, index), 2, 2, false)
+		}
+		fetchersAfter(fs, 2*quietTime)
+		fs.mu.Lock()
+		defer fs.mu.Unlock()
+		copying := map[fetcherID]bool{}
+		for id, choice := range fs.of {
+			if id.Partition >= old {
+				copying[choice.fetcherID] = true
+			}
+		}
+		if len(copying) != int(fs.most) {
+			t.Errorf("%d of %d fetchers copy the new partitions", len(copying), len(fs.all))
 		}
 	})
 }

@@ -35,7 +35,8 @@ const (
 	slowResponse = 10 * time.Second
 	// quietTime is how long an added fetcher must be quiet to end.
 	quietTime = time.Minute
-	// adoptionTime lets the first fetcher show whether it can carry the partitions of a fetcher that has ended.
+	// adoptionTime lets the first fetcher show whether it can carry the partitions of a fetcher that has ended. That is the time for
+	// an eighth of a single fetcher's speed. A smaller load takes less, so idle fetchers soon make room for others.
 	adoptionTime = 10 * time.Second
 
 	// With three replicas, following takes about a third of a broker's CPU time, and a fetcher can use one core.
@@ -81,15 +82,18 @@ type fetchLoad struct {
 	windowBegan time.Time
 	busy        time.Duration
 	bytes       int
-	quiet       time.Duration
-	// speed is the bytes for each busy second of the last saturated window.
+	// quiet is how long the fetcher has been quiet, and quietBytes what it has copied in that time.
+	quiet      time.Duration
+	quietBytes int64
+	// speed is the bytes for each busy second of the last saturated window, or 0 if its last response was not full. A disk that has
+	// stalled says nothing about the speed of the connection.
 	speed float64
 	// lastExchange is how long the last exchange and its appends took.
 	lastExchange time.Duration
 }
 
 // note counts one exchange and its appends. It reports whether they have ended a window.
-func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int) (level loadLevel, windowEnded bool) {
+func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int, wasFull bool) (level loadLevel, windowEnded bool) {
 	if l.windowBegan.IsZero() {
 		l.windowBegan = began
 	}
@@ -103,13 +107,17 @@ func (l *fetchLoad) note(began, ended time.Time, busy time.Duration, bytes int) 
 	busy, bytes = l.busy, l.bytes
 	l.busy, l.bytes, l.windowBegan = 0, 0, ended
 	if busy >= window/quietPart {
-		l.quiet = 0
+		l.quiet, l.quietBytes = 0, 0
 	} else {
 		l.quiet += window
+		l.quietBytes += int64(bytes)
 	}
 	switch {
 	case busy >= window/saturatedPart:
-		l.speed = float64(bytes) / busy.Seconds()
+		l.speed = 0
+		if wasFull {
+			l.speed = float64(bytes) / busy.Seconds()
+		}
 		return loadSaturated, true
 	case l.quiet >= quietTime:
 		return loadQuiet, true
@@ -124,10 +132,11 @@ func (f *fetcher) noteLoad(began, received time.Time) {
 	}
 	ended := time.Now()
 	busy := ended.Sub(received)
-	if f.wasFull() {
+	wasFull := f.wasFull()
+	if wasFull {
 		busy = ended.Sub(began)
 	}
-	level, windowEnded := f.load.note(began, ended, busy, f.resp.recordBytes())
+	level, windowEnded := f.load.note(began, ended, busy, f.resp.recordBytes(), wasFull)
 	if f.resp.LimitsConnections {
 		level = loadUnwelcome
 	}
@@ -223,15 +232,28 @@ func (fs *fetchers) followLoad(id fetcherID, f *runningFetcher, level loadLevel)
 	case id.added == 0:
 	case level == loadUnwelcome:
 		fs.dissolve(id)
-	case level == loadQuiet && fs.firstMayAdopt(id):
-		fs.dissolve(id)
+	case level == loadQuiet:
+		fs.endIfNeedless(id, f)
 	}
 }
 
-// firstMayAdopt reports whether a quiet fetcher may return its partitions now. The caller holds mu.
-func (fs *fetchers) firstMayAdopt(from fetcherID) bool {
-	first := fs.all[fetcherID{leader: from.leader, n: from.n}]
-	return first == nil || !time.Now().Before(first.adoptsAfter)
+// endIfNeedless ends a quiet fetcher, unless its records take a considerable part of a connection, or another fetcher has just ended. The
+// caller holds mu.
+func (fs *fetchers) endIfNeedless(id fetcherID, f *runningFetcher) {
+	var used float64 // the part of a single fetcher's speed
+	if f.singleSpeed > 0 {
+		used = float64(f.load.quietBytes) / f.load.quiet.Seconds() / f.singleSpeed
+	}
+	if used*quietPart >= 1 {
+		f.load.quiet, f.load.quietBytes = 0, 0
+		return
+	}
+	first := fetcherID{leader: id.leader, n: id.n}
+	if running := fs.all[first]; running != nil && time.Now().Before(running.adoptsAfter) {
+		return
+	}
+	fs.dissolve(id)
+	fs.all[first].adoptsAfter = time.Now().Add(time.Duration(used * quietPart * float64(adoptionTime)))
 }
 
 // split gives some of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
@@ -275,7 +297,6 @@ func (fs *fetchers) dissolve(from fetcherID) {
 	if fs.all[first] == nil {
 		fs.start(first, 0)
 	}
-	fs.all[first].adoptsAfter = time.Now().Add(adoptionTime)
 	var all []PartitionID
 	for id, choice := range fs.of {
 		if choice.fetcherID == from {

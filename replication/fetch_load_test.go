@@ -212,7 +212,7 @@ func TestQuietFetchersEndOneAtATime(t *testing.T) {
 		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes}
 		fs, _ := followDistantLeader(t, l, 0)
 		running := fetchersAfter(fs, 5*loadWindow)
-		l.set(func() { l.batchBytes = 1 })
+		l.set(func() { l.batchBytes = distantPartitionBytes / 20 })
 		for range 3 * quietTime / (5 * loadWindow) {
 			before := running
 			if running = fetchersAfter(fs, 5*loadWindow); running < before-1 {
@@ -220,6 +220,25 @@ func TestQuietFetchersEndOneAtATime(t *testing.T) {
 			}
 		}
 		if running != 1 {
+			t.Errorf("%d fetchers long after the load", running)
+		}
+	})
+}
+
+// Responses that are not full can still use most of a distant connection.
+func TestFetchersStayWhileTheirLoadIsConsiderable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &distantLeader{busy: 32, batchBytes: distantPartitionBytes}
+		fs, _ := followDistantLeader(t, l, 0)
+		before := fetchersAfter(fs, 5*loadWindow)
+		l.set(func() { l.batchBytes = distantPartitionBytes / 3 })
+		for range 3 * quietTime / loadWindow {
+			if running := fetchersAfter(fs, loadWindow); running != before {
+				t.Fatalf("%d of %d fetchers are left", running, before)
+			}
+		}
+		l.set(func() { l.busy = 0 })
+		if running := fetchersAfter(fs, 2*quietTime); running != 1 {
 			t.Errorf("%d fetchers long after the load", running)
 		}
 	})
@@ -238,7 +257,7 @@ func TestQuietFetchersMakeRoomForASaturatedFetcher(t *testing.T) {
 		for index := int32(old); index < all; index++ {
 			fs.follow(follower(t, index), 2, 2, false)
 		}
-		fetchersAfter(fs, 2*quietTime)
+		fetchersAfter(fs, quietTime+adoptionTime)
 		fs.mu.Lock()
 		defer fs.mu.Unlock()
 		copying := map[fetcherID]bool{}
@@ -296,7 +315,7 @@ func TestQuietFetchersEndAndReturnTheirMemory(t *testing.T) {
 			if got := fetchersAfter(fs, 3*loadWindow); got != 2 {
 				t.Fatalf("%d fetchers under load", got)
 			}
-			l.set(func() { l.batchBytes = 1 })
+			l.set(func() { l.busy, l.batchBytes = 8, 1 })
 			for _, p := range partitions {
 				fs.follow(p, 2, 2, false) // as after a change of the ISR
 			}
@@ -307,6 +326,7 @@ func TestQuietFetchersEndAndReturnTheirMemory(t *testing.T) {
 				t.Fatalf("%d fetchers long after the load", got)
 			}
 		}
+		l.set(func() { l.busy = len(partitions) })
 		expectAllAreCopied(t, partitions)
 	})
 }

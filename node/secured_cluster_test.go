@@ -25,6 +25,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/users"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -223,9 +224,13 @@ func TestClusterBeginsWithUsers(t *testing.T) {
 		}
 	}
 	c := newEtcdCluster(t, 3, lines...)
-	user, err := auth.ParseScramUser("SCRAM-SHA-512=[name=admin,password=admin-secret]", func() []byte { return []byte("salt") })
-	if err != nil {
-		t.Fatal(err)
+	var first []auth.ScramUser
+	for _, text := range []string{"SCRAM-SHA-512=[name=admin,password=admin-secret]", "SCRAM-SHA-512=[name=guest,password=guest-secret]"} {
+		user, err := auth.ParseScramUser(text, func() []byte { return []byte("salt") })
+		if err != nil {
+			t.Fatal(err)
+		}
+		first = append(first, user)
 	}
 	id := node.NewClusterID()
 	for n := int32(1); n <= 3; n++ {
@@ -233,7 +238,7 @@ func TestClusterBeginsWithUsers(t *testing.T) {
 		if _, err := node.Format(vfs.OS{}, v, id, false); err != nil {
 			t.Fatal(err)
 		}
-		if err := node.WriteFirstUsers(v, []auth.ScramUser{user}); err != nil {
+		if err := node.WriteFirstUsers(v, first); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -248,20 +253,24 @@ func TestClusterBeginsWithUsers(t *testing.T) {
 		t.Errorf("%v are still there", left)
 	}
 
-	// A user that was deleted does not come back with another format.
-	gone, err := c.Node(1).Controller.AlterScram(t.Context(), []metadata.ScramID{{User: "admin", Mechanism: metadata.ScramSHA512}}, nil)
+	// A user that was deleted does not come back with another format. The nodes still need admin, to authenticate to each other.
+	gone, err := c.Node(1).Controller.AlterScram(t.Context(), []metadata.ScramID{{User: "guest", Mechanism: metadata.ScramSHA512}}, nil)
 	if err != nil || gone[0].Err != nil {
 		t.Fatal(gone, err)
 	}
 	v := clustertest.Values(t, c.config(2, bothRoles)...)
-	if err := node.WriteFirstUsers(v, []auth.ScramUser{user}); err != nil {
+	if err := node.WriteFirstUsers(v, first); err != nil {
 		t.Fatal(err)
 	}
 	if err := users.TakeFirst(t.Context(), vfs.OS{}, v.LogDirs()[0], c.Node(2).Store); err != nil {
 		t.Fatal(err)
 	}
-	if left, _, err := c.Node(2).Store.Get(t.Context(), "scram/"); err != nil || len(left) > 0 {
-		t.Error("a deleted user is back")
+	left, _, err := retry.List(t.Context(), c.Node(2).Store, "scram/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(left) != 1 {
+		t.Errorf("%d users are stored, want only admin", len(left))
 	}
 }
 

@@ -135,7 +135,8 @@ func (c *cluster) readJava(l *load) func() int32 {
 func TestThrottledReassignment(t *testing.T) {
 	long(t)
 	onEach(t, func(t *testing.T, name string) {
-		c := start(t, name, apart(4))
+		// The tool throttles only the old replicas as leaders. A preferred leader election would let the first new replica serve the second.
+		c := start(t, name, apart(4), "auto.leader.rebalance.enable=false")
 		const (
 			megabytes = 16
 			perSecond = 2 << 20

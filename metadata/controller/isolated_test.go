@@ -59,6 +59,41 @@ func TestIsolated(t *testing.T) {
 	})
 }
 
+// The store can fail after it has acknowledged a write, and before the watch has delivered that write.
+func TestIsolatedWhileAwaitingItsOwnWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		watched := newLagging()
+		store := &noLeases{Store: watched}
+		c := start(t, Options{Store: store, NodeID: 1})
+		lease := mustGet(t, store, "brokers/live/1")[0].Lease
+		synctest.Wait()
+
+		watched.lag(true)
+		created := make(chan []metadata.TopicResult, 1)
+		go func() {
+			created <- c.CreateTopics(testContext(t), []metadata.NewTopic{{Name: "t", Partitions: 1, ReplicationFactor: 1}}, false)
+		}()
+		synctest.Wait()
+		store.none.Store(true)
+		if err := store.Revoke(t.Context(), lease); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if !c.Isolated() {
+			t.Error("the node has lost its session, and does not know that it is isolated")
+		}
+
+		store.none.Store(false)
+		watched.lag(false)
+		if r := <-created; r[0].Err != nil {
+			t.Errorf("the request whose write was awaited: %+v", r)
+		}
+		eventually(t, c, "a new session", func(img *metadata.Image) bool {
+			return img.Broker(1).Active() && img.ControllerID() == 1 && !c.Isolated()
+		})
+	})
+}
+
 // TestWithoutTheStore: while nothing can be written nobody is fenced or elected and
 // no in-sync set changes, and the outcome of what is asked for is open; afterwards
 // what is due is done.

@@ -31,6 +31,12 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	if member := os.Getenv(etcdInProcess); member != "" {
+		if err := runEtcdInProcess(member); err != nil {
+			panic(err)
+		}
+		return
+	}
 	// The resolver makes its channels at the first lookup. Made in a bubble, they would crash the next test that uses them.
 	_, _ = net.LookupHost("localhost")
 	goleak.VerifyTestMain(m)

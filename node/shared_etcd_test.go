@@ -3,14 +3,11 @@ package node_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,7 +15,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
-	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
@@ -30,29 +26,22 @@ import (
 // sharedEtcd is an etcd cluster that belongs to somebody else. gregor's user may read and write
 // the keys below /gregor/ and /restored/, and nothing more.
 type sharedEtcd struct {
-	t              *testing.T
-	dir            string
-	clients, peers []url.URL
-	members        []*embed.Etcd
+	t *testing.T
+	etcdLayout
+	// members is nil for a member that is down.
+	members []*etcdProcess
 	// root is the owner's client.
 	root *clientv3.Client
 }
 
 func newSharedEtcd(t *testing.T, members int) *sharedEtcd {
 	t.Helper()
-	e := &sharedEtcd{t: t, dir: t.TempDir(), members: make([]*embed.Etcd, members)}
+	e := &sharedEtcd{t: t, etcdLayout: etcdLayout{Dir: t.TempDir()}, members: make([]*etcdProcess, members)}
 	for range members {
-		e.clients, e.peers = append(e.clients, e.freeURL()), append(e.peers, e.freeURL())
+		e.Clients = append(e.Clients, testutil.ClosedPort(t))
+		e.Peers = append(e.Peers, testutil.ClosedPort(t))
 	}
-	t.Cleanup(func() {
-		e.stop()
-		if members > 1 {
-			// etcd leaves the connections between stopped members to its read timeout, and no event tells of their end. TestMain
-			// would report their goroutines as a leak.
-			const readTimeout = 5 * time.Second
-			time.Sleep(readTimeout + time.Second)
-		}
-	})
+	t.Cleanup(e.stop)
 	e.start()
 	e.addUsers()
 	return e
@@ -65,43 +54,13 @@ func (e *sharedEtcd) must(_ any, err error) {
 	}
 }
 
-func (e *sharedEtcd) freeURL() url.URL {
-	l, err := testutil.ListenKept()
-	e.must(nil, err)
-	e.must(nil, l.Close())
-	return url.URL{Scheme: "http", Host: l.Addr().String()}
-}
-
-func (e *sharedEtcd) config(member int) *embed.Config {
-	c := embed.NewConfig()
-	c.Name = fmt.Sprint("e", member)
-	c.Dir, c.ZapLoggerBuilder = filepath.Join(e.dir, c.Name), embed.NewZapLoggerBuilder(zap.NewNop())
-	c.ListenClientUrls, c.AdvertiseClientUrls = e.clients[member:member+1], e.clients[member:member+1]
-	c.ListenPeerUrls, c.AdvertisePeerUrls = e.peers[member:member+1], e.peers[member:member+1]
-	var all []string
-	for i, peer := range e.peers {
-		all = append(all, fmt.Sprintf("e%d=%s", i, peer.String()))
-	}
-	c.InitialCluster = strings.Join(all, ",")
-	c.TickMs, c.ElectionMs, c.BcryptCost, c.UnsafeNoFsync, c.EnableGRPCGateway = 50, 500, 4, true, false // only for speed
-	return c
-}
-
 func (e *sharedEtcd) start() {
 	e.t.Helper()
-	errs := make([]error, len(e.members))
-	var wg sync.WaitGroup
 	for i := range e.members {
-		wg.Go(func() { e.members[i], errs[i] = embed.StartEtcd(e.config(i)) })
+		e.members[i] = startEtcdProcess(e.t, etcdMember{e.etcdLayout, i})
 	}
-	wg.Wait()
-	e.must(nil, errors.Join(errs...))
 	for _, m := range e.members {
-		select {
-		case <-m.Server.ReadyNotify():
-		case <-time.After(time.Minute):
-			e.t.Fatal("etcd does not get ready")
-		}
+		e.must(nil, m.awaitReady())
 	}
 	var err error
 	for range 10 { // the login is not repeated after an election, which the short timeouts cause on a busy machine
@@ -117,8 +76,7 @@ func (e *sharedEtcd) start() {
 func (e *sharedEtcd) kill(member int) {
 	if m := e.members[member]; m != nil {
 		e.members[member] = nil
-		m.Server.HardStop()
-		m.Close()
+		m.kill()
 	}
 }
 
@@ -126,16 +84,14 @@ func (e *sharedEtcd) stop() {
 	if e.root != nil {
 		_ = e.root.Close()
 	}
-	var wg sync.WaitGroup
 	for i := range e.members {
-		wg.Go(func() { e.kill(i) })
+		e.kill(i)
 	}
-	wg.Wait()
 }
 
 func (e *sharedEtcd) endpoints() (all []string) {
-	for _, client := range e.clients {
-		all = append(all, client.String())
+	for _, client := range e.Clients {
+		all = append(all, "http://"+client)
 	}
 	return all
 }
@@ -185,7 +141,7 @@ func (e *sharedEtcd) restore(file string, bump uint64) {
 		c := e.config(i)
 		e.must(nil, os.RemoveAll(c.Dir))
 		e.must(nil, snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
-			SnapshotPath: file, Name: c.Name, OutputDataDir: c.Dir, PeerURLs: []string{e.peers[i].String()},
+			SnapshotPath: file, Name: c.Name, OutputDataDir: c.Dir, PeerURLs: []string{c.AdvertisePeerUrls[0].String()},
 			InitialCluster: c.InitialCluster, InitialClusterToken: c.InitialClusterToken, RevisionBump: bump, MarkCompacted: bump > 0,
 		}))
 	}
@@ -334,9 +290,11 @@ func TestFullSharedEtcd(t *testing.T) {
 	c := e.brokers()
 	c.start(bothRoles, 1)
 	n := c.Node(1)
+	status, err := e.root.Status(t.Context(), e.endpoints()[0])
+	e.must(nil, err)
 	alarm := func(action etcdserverpb.AlarmRequest_AlarmAction) {
 		e.must(clientv3.RetryMaintenanceClient(e.root, e.root.ActiveConnection()).Alarm(t.Context(), &etcdserverpb.AlarmRequest{
-			Action: action, Alarm: etcdserverpb.AlarmType_NOSPACE, MemberID: uint64(e.members[0].Server.MemberID()),
+			Action: action, Alarm: etcdserverpb.AlarmType_NOSPACE, MemberID: status.Header.MemberId,
 		}))
 	}
 	alarm(etcdserverpb.AlarmRequest_ACTIVATE)

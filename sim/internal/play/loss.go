@@ -131,7 +131,22 @@ func (s *simulation) recoverFromLosses() {
 		}
 	}
 	s.dismissSurvivors(func(v *survivor) bool { return v.topic != nil && !v.topic.outlastsLoss() })
+	s.eventually(s.endMaintenance)
 	s.resumeClients()
+}
+
+// endMaintenance takes over from an operator whom the loss has dismissed. The balancer evens nothing out during a maintenance.
+func (s *simulation) endMaintenance() error {
+	for _, m := range s.brokers() {
+		if s.image().BrokerMode(m.id) != metadata.ModeMaintenance {
+			continue
+		}
+		if err := s.inspector.setMode(m, metadata.ModeNormal); err != nil {
+			return err
+		}
+		m.operatorBusy = false
+	}
+	return nil
 }
 
 // mayHaveCompacted tells whether a replica of a topic has more than its active segment.

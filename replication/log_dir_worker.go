@@ -412,9 +412,12 @@ func (l *logDirWorker) create(t *metadata.Topic, n int32, effective func() confi
 	if err != nil {
 		m.unopened.Store(true)
 	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
 		m.opts.Log.Warn().Err(err).Stringer("partition", tp).Msg("partition is offline until another log directory responds")
-	} else if err != nil && !l.isClosed() { // the worker of a stalled directory may outlive the storage
+	case errors.Is(err, storage.ErrBeingDeleted):
+		m.opts.Log.Warn().Stringer("partition", tp).Msg("partition is offline until its earlier log has been deleted")
+	case err != nil && !l.isClosed(): // the worker of a stalled directory may outlive the storage
 		m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("partition is offline")
 	}
 	p := l.newReplica(t, n, &cfg, log, err)

@@ -13,6 +13,14 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
+// The reasons why a log of some name cannot be created.
+var (
+	// ErrBeingDeleted passes by itself, when the background work on the earlier log has ended.
+	ErrBeingDeleted = clientErrorf(kerr.KafkaStorageError, "an earlier log of the partition is still being deleted or set aside")
+	errBeingCreated = clientErrorf(kerr.KafkaStorageError, "a log of the partition is being created")
+	errMoveInDoubt  = clientErrorf(kerr.KafkaStorageError, "the partition's log was being moved to or from a directory that cannot be used")
+)
+
 func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 	l := &Log{
 		env: env{
@@ -129,13 +137,13 @@ func (m *Manager) reserve(d *logDir, tp TopicPartition) (*Log, error) {
 	if l := m.logs[tp]; l != nil {
 		return l, nil
 	}
-	if m.changing[tp] {
-		return nil, clientErrorf(kerr.KafkaStorageError, "a log %s is being made or deleted, or is in a directory that cannot be used", tp)
+	if err := m.changing[tp]; err != nil {
+		return nil, err
 	}
 	if err := d.err(); err != nil {
 		return nil, err
 	}
-	m.changing[tp] = true
+	m.changing[tp] = errBeingCreated
 	d.logs++
 	return nil, nil //nolint:nilnil // no log, and nothing in the way of one
 }
@@ -327,7 +335,7 @@ func (m *Manager) release(l *Log) (seq int64, err error) {
 	}
 	delete(m.logs, l.tp)
 	l.dir.logs--
-	m.changing[l.tp] = true
+	m.changing[l.tp] = ErrBeingDeleted
 	m.deleteID++
 	return m.deleteID, nil
 }

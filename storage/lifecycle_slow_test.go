@@ -35,10 +35,11 @@ func TestTakingALogOutDoesNotWaitForAnFsync(t *testing.T) {
 			<-syncing
 
 			must(t, takeOut(v.m, smallLog))
-			if _, err := v.m.CreateLog(smallLog, TopicID{2}, DefaultLogConfig()); v.m.Log(smallLog) != nil || !errors.Is(err, kerr.KafkaStorageError) {
+			_, err := v.m.CreateLog(smallLog, TopicID{2}, DefaultLogConfig())
+			if v.m.Log(smallLog) != nil || !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, ErrBeingDeleted) {
 				t.Fatalf("a log of the same name during the fsync: %v", err)
 			}
-			_, err := v.m.CreateLog(TopicPartition{Topic: "other"}, TopicID{3}, DefaultLogConfig())
+			_, err = v.m.CreateLog(TopicPartition{Topic: "other"}, TopicID{3}, DefaultLogConfig())
 			must(t, err)
 
 			release()

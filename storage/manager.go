@@ -51,9 +51,9 @@ type Manager struct {
 
 	mu   sync.RWMutex
 	logs map[TopicPartition]*Log
-	// changing are the logs that are just being made or taken out of service. A directory of their name may exist, so that
-	// no other of that name is made meanwhile, in whichever log directory.
-	changing map[TopicPartition]bool
+	// changing has the logs that are being created or taken out of service. A directory of their name may exist, so the creation of
+	// another log of that name fails with the error given here, in every log directory.
+	changing map[TopicPartition]error
 	// freed are the logs that were taken out of service, until that is durable (freednames.go).
 	freed    map[TopicPartition]*freedNames
 	closed   bool
@@ -76,7 +76,7 @@ type Manager struct {
 func Open(opts Options) (*Manager, error) {
 	opts.setDefaults()
 	m := &Manager{
-		opts: opts, logs: map[TopicPartition]*Log{}, changing: map[TopicPartition]bool{}, inflater: newInflater(opts.MemoryLimit),
+		opts: opts, logs: map[TopicPartition]*Log{}, changing: map[TopicPartition]error{}, inflater: newInflater(opts.MemoryLimit),
 		freed: map[TopicPartition]*freedNames{},
 		moves: map[TopicPartition]*Move{}, preferred: map[TopicPartition]string{}, leftovers: map[TopicPartition][]string{},
 		strays: map[TopicPartition][]strayLog{},

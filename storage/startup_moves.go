@@ -241,7 +241,7 @@ func (m *Manager) judgeAlone(tp TopicPartition, h logHome, entries map[*logDir][
 		m.opts.Log.Error().Stringer("log", tp).Str("dir", h.dir.path).Str("directory_id", max(h.movedTo, h.movedFrom)).
 			Msg("a log was being moved to or from a directory that cannot be used: it may be out of date and is not used")
 		leaveOut(tp, h.dir, entries)
-		m.changing[tp] = true
+		m.changing[tp] = errMoveInDoubt
 		return
 	}
 	if h.movedTo != "" {

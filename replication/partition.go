@@ -204,7 +204,7 @@ func (p *Partition) Writable() error {
 	return p.state.enoughInSync()
 }
 
-// MaxMessageBytes is the size of the largest batch that Append takes now (max.message.bytes).
+// MaxMessageBytes is the size of the largest batch that Append takes now: max.message.bytes, or segment.bytes if that is smaller.
 func (p *Partition) MaxMessageBytes() int {
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -212,7 +212,8 @@ func (p *Partition) MaxMessageBytes() int {
 	if err != nil {
 		return math.MaxInt32 // Append says what is wrong
 	}
-	return int(log.Config().MaxMessageBytes)
+	cfg := log.Config()
+	return int(min(int64(cfg.MaxMessageBytes), cfg.SegmentBytes))
 }
 
 // TopicPartition names the partition.

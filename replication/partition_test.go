@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -65,6 +66,29 @@ func TestAppendIsRefused(t *testing.T) {
 		_, err := c.p.Append(batchOf(1, "v"), c.o)
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+		}
+	}
+}
+
+// A coordinator fills its batches up to MaxMessageBytes. It would repeat a batch that is too large for a segment for ever.
+func TestAppendTakesABatchOfMaxMessageBytes(t *testing.T) {
+	for _, limits := range []struct{ message, segment int }{{1000, 5000}, {5000, 1000}} {
+		p := ledBy1(t, 1)
+		log, err := p.usable()
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := log.Config()
+		cfg.MaxMessageBytes, cfg.SegmentBytes = int32(limits.message), int64(limits.segment)
+		log.SetConfig(cfg)
+
+		const sample = 500
+		overhead := len(batchOf(1, strings.Repeat("v", sample))) - sample
+		for extra, accepted := range []bool{true, false} {
+			batch := batchOf(1, strings.Repeat("v", p.MaxMessageBytes()-overhead+extra))
+			if _, err := p.Append(batch, AppendOptions{Acks: 1}); (err == nil) != accepted {
+				t.Errorf("%+v: MaxMessageBytes is %d, and a batch of %d bytes gets the error %v", limits, p.MaxMessageBytes(), len(batch), err)
+			}
 		}
 	}
 }

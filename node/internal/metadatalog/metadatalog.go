@@ -173,19 +173,34 @@ func changedKeys[V comparable](was, is map[string]V) []string {
 
 func (l *logger) broker(id int32, old, img *metadata.Image) {
 	was, is := old.Broker(id), img.Broker(id)
-	if is != nil && (was == nil || was.Incarnation != is.Incarnation) {
+	if hasRegistered(was, is) {
 		var addresses []string
 		for _, e := range is.Endpoints {
 			addresses = append(addresses, e.Listener+"://"+net.JoinHostPort(e.Host, fmt.Sprint(e.Port)))
 		}
 		l.log.Info().Int32("broker", id).Strs("advertised", addresses).Str("rack", is.Rack).Str("state", stateOf(is)).Msg("a broker registered")
-		for _, other := range img.Brokers() {
-			if other.ID != id && !other.Fenced && slices.ContainsFunc(other.Endpoints, func(e metadata.Endpoint) bool { return slices.Contains(is.Endpoints, e) }) {
-				l.log.Warn().Ints32("brokers", []int32{other.ID, id}).Msg("two brokers advertise the same address; correct advertised.listeners")
-			}
-		}
+		l.warnOfSharedAddresses(is, old, img)
 	} else if stateOf(was) != stateOf(is) {
 		l.log.Info().Int32("broker", id).Str("was", stateOf(was)).Str("state", stateOf(is)).Msg("the state of a broker changed")
+	}
+}
+
+func hasRegistered(was, is *metadata.Broker) bool {
+	return is != nil && (was == nil || was.Incarnation != is.Incarnation)
+}
+
+// warnOfSharedAddresses names each running broker that advertises an address of a broker that has just registered.
+func (l *logger) warnOfSharedAddresses(registered *metadata.Broker, old, img *metadata.Image) {
+	isShared := func(e metadata.Endpoint) bool { return slices.Contains(registered.Endpoints, e) }
+	for _, other := range img.Brokers() {
+		if other.ID == registered.ID || other.Fenced || !slices.ContainsFunc(other.Endpoints, isShared) {
+			continue
+		}
+		// If one image has both registrations, the broker with the higher id gets the warning.
+		if other.ID > registered.ID && !registered.Fenced && hasRegistered(old.Broker(other.ID), other) {
+			continue
+		}
+		l.log.Warn().Ints32("brokers", []int32{other.ID, registered.ID}).Msg("two brokers advertise the same address; correct advertised.listeners")
 	}
 }
 

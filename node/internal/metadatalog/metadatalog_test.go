@@ -1,6 +1,7 @@
 package metadatalog_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/loglimit"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/metadatalog"
 )
 
 func TestEachChangeIsLoggedOnceWithItsSender(t *testing.T) {
@@ -99,6 +102,35 @@ func TestStormsAndFailoversAreSummedUp(t *testing.T) {
 		<-time.After(time.Minute) // simulated: the replicas catch up
 		if lines := c.Logged(`"info"`)[before:]; len(lines) > 25 || c.Logged("replicas joined the ISR") == nil {
 			t.Errorf("a kill and a restart log %q", lines)
+		}
+	})
+}
+
+// lastImage is a cluster that does not change any more.
+type lastImage struct{ image *metadata.Image }
+
+func (c lastImage) Image() *metadata.Image { return c.image }
+
+func (c lastImage) Await(ctx context.Context, _ func(*metadata.Image) bool) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestBrokersThatRegisterTogetherWithOneAddressGetOneWarning(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		const warning = "two brokers advertise the same address"
+		before := c.Image()
+		c.Start(2)
+		c.Start(3, "advertised.listeners=PLAINTEXT://"+c.Node(2).Addr(""))
+		c.AwaitBrokers(3)
+		synctest.Wait()
+		logged := len(c.Logged(warning))
+
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		metadatalog.Run(ended, lastImage{c.Image()}, before, 1, c.Logger(1))
+		if lines := c.Logged(warning)[logged:]; len(lines) != 1 {
+			t.Errorf("one image with both registrations logs %q", lines)
 		}
 	})
 }

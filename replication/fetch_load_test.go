@@ -27,6 +27,8 @@ const (
 // distantLeader has logs without an end. It keeps no sessions, so each request names all partitions of its fetcher.
 type distantLeader struct {
 	tb testing.TB
+	// allFollowed is closed when the first fetcher has all partitions.
+	allFollowed chan struct{}
 
 	mu sync.Mutex
 	// busy is the number of partitions that have records, and batchBytes the size of their batches.
@@ -69,6 +71,14 @@ func (c *distantConnection) Close() {
 
 func (c *distantConnection) Fetch(ctx context.Context, req *FetchRequest, resp *FetchResponse) error {
 	l := c.leader
+	select {
+	case <-l.allFollowed:
+	default:
+		// The request lacks partitions. Its smaller response would take a whole round trip, and make the fetcher seem slow.
+		<-l.allFollowed
+		*resp = FetchResponse{}
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !c.admitted {
@@ -129,6 +139,7 @@ func followWithSettings(t *testing.T, l *distantLeader, memoryLimit int64, setti
 		t.Fatal(err)
 	}
 	l.tb, l.asking, l.admits = t, map[int32]*distantConnection{}, cmp.Or(l.admits, 100)
+	l.allFollowed = make(chan struct{})
 	connect := func(int32, string) Leader { return &distantConnection{leader: l} }
 	fs := newFetchers(&Options{NodeID: 1, Config: values, Connect: connect, Log: zerolog.Nop()}, "test", nil, func() int64 { return 7 })
 	fs.most, fs.memory = 4, newFetcherMemory(memoryLimit)
@@ -139,6 +150,8 @@ func followWithSettings(t *testing.T, l *distantLeader, memoryLimit int64, setti
 	for _, p := range partitions {
 		fs.follow(p, 2, 2, false)
 	}
+	synctest.Wait() // the first request has reached the leader
+	close(l.allFollowed)
 	t.Cleanup(fs.close)
 	return fs, partitions
 }

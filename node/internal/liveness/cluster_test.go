@@ -44,6 +44,7 @@ type testNode struct {
 	calls *rpc.Router
 	// The rest is guarded by cluster.mu.
 	old, writesHang, readsHang, watchHangs bool
+	writeTakes                             time.Duration
 	diskStalled                            bool
 	silentLeaders                          []int32
 	committed                              int64
@@ -161,6 +162,7 @@ func (s brittleStore) Txn(ctx context.Context, txn metadata.Txn) (metadata.TxnRe
 	if err := s.c.while(ctx, func() bool { return s.n.writesHang }); err != nil {
 		return metadata.TxnResult{}, err
 	}
+	time.Sleep(locked(s.c, &s.n.writeTakes))
 	return s.Store.Txn(ctx, txn)
 }
 

@@ -38,6 +38,31 @@ func TestLostBroker(t *testing.T) {
 	})
 }
 
+// A broker returns in two writes: the first removes the mark of the detector, and the second unfences the broker. Here only the
+// broker has a beat between them, so the controller never stops watching the broker.
+func TestBrokerThatIsLostRightAfterItsReturn(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		c.freeze(3, 150*ms) // its beats now fall between those of the controller
+		time.Sleep(time.Second)
+		c.lose(3)
+		c.between(0, 1100*ms, "the fence", c.fenced(3))
+		time.Sleep(session)
+		c.set(func() { c.nodes[1].writeTakes = 40 * ms })
+		c.heal()
+		fencedAt := c.image().Revision
+		hasReturned := func(img *metadata.Image) bool { return img.Revision > fencedAt && img.Broker(3).Active() }
+		if err := c.nodes[3].c.Await(t.Context(), hasReturned); err != nil {
+			t.Fatal(err)
+		}
+
+		c.lose(3)
+		c.between(0, 1200*ms, "the second fence", c.fenced(3))
+		if !c.anyCutOff(3)() {
+			t.Error("broker 3 is fenced, and still trusts its leadership")
+		}
+	})
+}
+
 // offBeat moves the events of a test away from the beats, so that their order is certain.
 const offBeat = 7 * ms
 

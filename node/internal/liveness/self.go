@@ -74,7 +74,10 @@ func (m *Monitor) publish(img *metadata.Image) {
 // judgeSelf does the part of a beat that concerns this node. The caller holds mu.
 func (m *Monitor) judgeSelf(img *metadata.Image, t timing, targets []*target, d time.Duration) {
 	s, leader, b := &m.own, controllerOf(img), img.Broker(m.self.ID)
-	if t.timeout == 0 || b == nil || !takesHeartbeats(img, b) || img.Revision >= s.fence && img.ControllerFence() != s.fence {
+	// The metadata alone does not say that the controller has stopped watching. A returning broker is for a moment neither failed nor
+	// active, and the controller's beats may miss that moment.
+	isUnwatched := b == nil || !takesHeartbeats(img, b) && s.overdue(m.clock())
+	if t.timeout == 0 || isUnwatched || img.Revision >= s.fence && img.ControllerFence() != s.fence {
 		s.fence = 0
 	}
 	observers := secondObservers(img.Brokers(), m.self.ID, leader.ID)

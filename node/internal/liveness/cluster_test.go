@@ -22,6 +22,8 @@ const (
 	ms         = time.Millisecond
 	session    = 9 * time.Second
 	stallLimit = 5 * time.Second
+	// offBeat moves the events of a test away from the beats, so that their order is certain.
+	offBeat = 7 * ms
 )
 
 // cluster is real controllers and monitors in simulated time, with a network and a store that a test can break.
@@ -62,7 +64,7 @@ func inCluster(t *testing.T, size int32, test func(*testing.T, *cluster)) {
 		for id := range size {
 			c.start(id+1, controller.Options{})
 		}
-		time.Sleep(2 * time.Second)
+		time.Sleep(2*time.Second + offBeat)
 		test(t, c)
 	})
 }
@@ -211,7 +213,9 @@ type brittleWatch struct {
 func (w *brittleWatch) Ready() <-chan struct{} { return w.ready }
 
 func (w *brittleWatch) Take() ([]metadata.Event, error) {
-	if locked(w.s.c, &w.s.n.watchHangs) {
+	w.s.c.mu.Lock() // until the end, or events from after a cut could get through
+	defer w.s.c.mu.Unlock()
+	if w.s.n.watchHangs {
 		return nil, nil
 	}
 	return w.Watcher.Take()

@@ -63,12 +63,8 @@ func TestBrokerThatIsLostRightAfterItsReturn(t *testing.T) {
 	})
 }
 
-// offBeat moves the events of a test away from the beats, so that their order is certain.
-const offBeat = 7 * ms
-
 func TestPauseRaisesTheLimit(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {
-		time.Sleep(offBeat)
 		changed := c.changed()
 		for _, pause := range []time.Duration{700 * ms, 1200 * ms, 2 * time.Second} {
 			c.lose(3)
@@ -84,7 +80,6 @@ func TestPauseRaisesTheLimit(t *testing.T) {
 // TestRepeatedPausesRaiseOneAlarm: the limit also adapts to pauses that are far above it.
 func TestRepeatedPausesRaiseOneAlarm(t *testing.T) {
 	inCluster(t, 3, func(_ *testing.T, c *cluster) {
-		time.Sleep(offBeat)
 		c.lose(3)
 		time.Sleep(3 * time.Second)
 		c.heal()
@@ -102,7 +97,6 @@ func TestRepeatedPausesRaiseOneAlarm(t *testing.T) {
 // TestNewControllerKnowsEarlierPauses: otherwise each false alarm about a controller would reset all limits.
 func TestNewControllerKnowsEarlierPauses(t *testing.T) {
 	inCluster(t, 4, func(_ *testing.T, c *cluster) {
-		time.Sleep(offBeat)
 		c.freeze(4, 900*ms)
 		time.Sleep(2 * time.Second)
 		c.lose(1)

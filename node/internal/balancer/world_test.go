@@ -118,6 +118,7 @@ func inWorld(t *testing.T, brokers int, mode string, play func(*testing.T, *worl
 		defer running.Wait()
 		defer cancel()
 		defer func() { w.stopControllers() }()
+		synctest.Wait() // the balancers' first step would otherwise see a part of the test's set-up
 		play(t, w)
 	})
 }

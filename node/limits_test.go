@@ -104,12 +104,15 @@ func TestReplicationWorksUnderATightLimitPerAddress(t *testing.T) {
 				}
 			}
 			c.CreateTopicOn("orders", [][]int32{{4, 2, 3}}, "min.insync.replicas=2")
-			c.Produce("orders", "a")
+			// A node's clients run on the node's machine by default, where they would use up the connections of its address.
+			remote := *c.Node(2)
+			remote.Machine = c.Machine
+			remote.Produce("orders", "a")
 			c.AwaitISR("orders", 3)
 			c.Kill(4)
 			c.AwaitISR("orders", 2)
-			c.Produce("orders", "b")
-			c.Node(2).WantValues("orders", "a", "b")
+			remote.Produce("orders", "b")
+			remote.WantValues("orders", "a", "b")
 		})
 	}
 }

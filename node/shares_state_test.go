@@ -144,6 +144,27 @@ func TestShareResetReachesTheLeaders(t *testing.T) {
 	})
 }
 
+// writeBatch writes n records to the topic "t" on broker 1 as one batch, which franz-go's producer does not guarantee.
+func writeBatch(t *testing.T, cluster *clustertest.Cluster, n int) {
+	t.Helper()
+	records := make([]protocol.Record, n)
+	for i := range records {
+		records[i].OffsetDelta = int32(i)
+	}
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, records)
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: "t", TopicID: cluster.Image().Topic("t").ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
+	}}}
+	leader := cluster.Client().Broker(1)
+	cluster.Eventually("the leader accepts the batch", func() error {
+		resp, err := req.RequestWith(t.Context(), leader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
 // keepBatches cuts the log of a stopped broker after its first batches.
 func keepBatches(t *testing.T, disk vfs.FS, partition string, n int) {
 	t.Helper()
@@ -178,25 +199,15 @@ func TestShareGroupAfterALogLostItsEnd(t *testing.T) {
 	} {
 		options := clustertest.Options{Nodes: 1, Settings: []string{"share.coordinator.state.topic.num.partitions=1"}}
 		clustertest.RunCase(t, c.partition, options, func(t *testing.T, cluster *clustertest.Cluster) {
-			write := func(n int) {
-				producer := cluster.Client(kgo.ManualFlushing(), kgo.DisableIdempotentWrite())
-				done := kgo.AbortingFirstErrPromise(producer)
-				for range n { // in one batch
-					producer.Produce(t.Context(), &kgo.Record{Topic: "t"}, done.Promise())
-				}
-				if err := producer.Flush(t.Context()); err != nil || done.Err() != nil {
-					t.Fatal(err, done.Err())
-				}
-			}
 			cluster.CreateTopic("t", 1, 1)
 			groupConfig(t, cluster.Client(), "g", "share.auto.offset.reset", "earliest")
-			write(10)
-			write(40)
+			writeBatch(t, cluster, 10)
+			writeBatch(t, cluster, 40)
 			newRawSharer(t, cluster).consume(0, 50)
 			cluster.Stop(1)
 			keepBatches(t, cluster.Disk(1), c.partition, c.keep)
 			cluster.Start(1)
-			write(50)
+			writeBatch(t, cluster, 50)
 			if got := newRawSharer(t, cluster).consume(0, c.size-c.start); got != c.start {
 				t.Errorf("the group continues at %d, not %d", got, c.start)
 			}

@@ -595,7 +595,7 @@ func TestSubscriberHangs(t *testing.T) {
 	hang, hangs := make(chan struct{}), make(chan struct{})
 	a.Subscribe(func(d *metadata.Delta, _ *metadata.Image) {
 		for _, td := range d.Topics {
-			if td.New != nil && td.New.Name == "hangs" {
+			if td.Old == nil && td.New.Name == "hangs" {
 				close(hangs)
 				select {
 				case <-hang:

@@ -48,22 +48,30 @@ func TestCredentialsThatPreventAStart(t *testing.T) {
 func TestAKeyInAFileCanBeRotated(t *testing.T) {
 	file := writeFile(t, filepath.Join(t.TempDir(), "key"), testKey)
 	setEnv(t, "AZURE_STORAGE_KEY_FILE="+file)
-	signatures := make(chan string, 1)
+	headers := make(chan http.Header, 1)
 	s := storeOn(t, func(w http.ResponseWriter, r *http.Request) {
-		signatures <- r.Header.Get("Authorization")
+		headers <- r.Header
 		w.WriteHeader(http.StatusAccepted)
 	}, "", "")
-	// The signature covers the date.
-	ctx := policy.WithHTTPHeader(t.Context(), http.Header{"X-Ms-Date": {time.Now().UTC().Format(http.TimeFormat)}})
-	signWith := func(key string) string {
+	signWith := func(key string) (signature, date string) {
 		writeFile(t, file, key)
-		if err := s.Delete(ctx, "id"); err != nil {
+		if err := s.Delete(t.Context(), "id"); err != nil {
 			t.Fatal(err)
 		}
-		return <-signatures
+		header := <-headers
+		return header.Get("Authorization"), header.Get("X-Ms-Date")
 	}
-	if plain, saved, other := signWith(testKey), signWith("\ufeff"+testKey+"\r\n"), signWith("b3RoZXI="); plain != saved || plain == other {
-		t.Errorf("the signatures are %q, %q and %q", plain, saved, other)
+	for {
+		plain, firstDate := signWith(testKey)
+		saved, _ := signWith("\ufeff" + testKey + "\r\n")
+		other, lastDate := signWith("b3RoZXI=")
+		if firstDate != lastDate {
+			continue // the signature covers the date, which the SDK always takes from the clock
+		}
+		if plain != saved || plain == other {
+			t.Errorf("the signatures are %q, %q and %q", plain, saved, other)
+		}
+		return
 	}
 }
 

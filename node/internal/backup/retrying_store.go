@@ -66,7 +66,8 @@ func (s *retryingStore) Get(ctx context.Context, name string, offset, length int
 		_, known := s.unreadable.Load(name)
 		switch denied := errors.Is(err, remote.ErrDenied); {
 		case isDamage(err):
-			return false, err
+			data, err = s.Store.Get(ctx, name, offset, length) // the bucket may have recovered between the read and the check
+			return err != nil && !isDamage(err), err
 		case aloneSince.IsZero():
 			aloneSince = time.Now() // the bucket may only just have recovered
 		case known || denied && s.denies.Load() || time.Since(aloneSince) >= objectRetryTimeout:

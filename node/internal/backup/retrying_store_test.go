@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,6 +146,23 @@ func TestASlowClockOfTheStoreChangesNoChoice(t *testing.T) {
 		}
 		if _, _, err := chosen.Restoration(Continue, time.Now()); err == nil {
 			t.Error("a restore beside the running cluster needs no take-over")
+		}
+	})
+}
+
+// A bucket that fails as a whole, such as a folder that is not mounted, may recover between a read and the check of the bucket.
+func TestAnObjectIsNotMissingIfTheBucketHasJustRecovered(t *testing.T) {
+	inLabWithUnreadableStore(t, func(t *testing.T, l *lab, store *unreadableStore) {
+		p, object := l.filled()
+		for _, failure := range []error{remote.ErrNotFound, remote.ErrShort} {
+			var hasRecovered atomic.Bool
+			store.fail = func(name string) error {
+				if name == object && !hasRecovered.Swap(true) {
+					return failure
+				}
+				return nil
+			}
+			l.wantRestored(p, "abc|xy")
 		}
 	})
 }

@@ -29,6 +29,7 @@ func rejectOneOfThree(t *testing.T, n *clustertest.Node) {
 		}
 	}
 	m := connectTo(t, n, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	defer m.Close() // sends a ShareAcknowledge request, whereas the acknowledgements may travel in a ShareFetch request
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	for got := 0; got < 3; {

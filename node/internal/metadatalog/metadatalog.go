@@ -189,15 +189,21 @@ func hasRegistered(was, is *metadata.Broker) bool {
 	return is != nil && (was == nil || was.Incarnation != is.Incarnation)
 }
 
+// isRunning includes a broker that is still fenced because it loads its logs.
+func isRunning(img *metadata.Image, b *metadata.Broker) bool {
+	incarnation, alive := img.Alive(b.ID)
+	return alive && incarnation == b.Incarnation && !b.Failed
+}
+
 // warnOfSharedAddresses names each running broker that advertises an address of a broker that has just registered.
 func (l *logger) warnOfSharedAddresses(registered *metadata.Broker, old, img *metadata.Image) {
 	isShared := func(e metadata.Endpoint) bool { return slices.Contains(registered.Endpoints, e) }
 	for _, other := range img.Brokers() {
-		if other.ID == registered.ID || other.Fenced || !slices.ContainsFunc(other.Endpoints, isShared) {
+		if other.ID == registered.ID || !isRunning(img, other) || !slices.ContainsFunc(other.Endpoints, isShared) {
 			continue
 		}
-		// If one image has both registrations, the broker with the higher id gets the warning.
-		if other.ID > registered.ID && !registered.Fenced && hasRegistered(old.Broker(other.ID), other) {
+		// If one image has both registrations, warn only once, at the higher id.
+		if other.ID > registered.ID && isRunning(img, registered) && hasRegistered(old.Broker(other.ID), other) {
 			continue
 		}
 		l.log.Warn().Ints32("brokers", []int32{other.ID, registered.ID}).Msg("two brokers advertise the same address; correct advertised.listeners")

@@ -106,6 +106,14 @@ func TestStormsAndFailoversAreSummedUp(t *testing.T) {
 	})
 }
 
+// A broker is fenced from its registration until it has loaded its logs.
+func TestBrokersThatStartTogetherWithOneAddressGetOneWarning(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.StartTogether([]int32{2, 3}, "advertised.listeners=PLAINTEXT://"+clustertest.IP(2)+":9092")
+		c.AwaitLine("two brokers advertise the same address")
+	})
+}
+
 // lastImage is a cluster that does not change any more.
 type lastImage struct{ image *metadata.Image }
 

@@ -128,7 +128,11 @@ func (s *script) play(t *testing.T, p player, req kmsg.Request) kmsg.Response {
 		}
 		go func() { answer <- p.play(t, r.Request) }()
 		if b, ok := p.(*testBroker); ok {
-			<-b.Groups.(*testGroups).parked
+			select {
+			case <-b.Groups.(*testGroups).parked:
+			case resp := <-answer:
+				t.Fatalf("the request should wait, but got %+v", resp)
+			}
 		}
 		return nil
 	case awaited:

@@ -75,7 +75,7 @@ func (m *Monitor) publish(img *metadata.Image) {
 func (m *Monitor) judgeSelf(img *metadata.Image, t timing, targets []*target, d time.Duration) {
 	s, leader, b := &m.own, controllerOf(img), img.Broker(m.self.ID)
 	// The metadata alone does not say that the controller has stopped watching. A returning broker is for a moment neither failed nor
-	// active, and the controller's beats may miss that moment.
+	// active, and the controller's beats may miss that moment. So the heartbeats must have stopped too.
 	isUnwatched := b == nil || !takesHeartbeats(img, b) && s.overdue(m.clock())
 	if t.timeout == 0 || isUnwatched || img.Revision >= s.fence && img.ControllerFence() != s.fence {
 		s.fence = 0

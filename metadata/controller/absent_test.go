@@ -97,6 +97,7 @@ func TestBrokerWithoutASessionIsFenced(t *testing.T) {
 				o.Store = cutOff
 			}
 		})
+		synctest.Wait() // the controller has seen that the brokers are no longer fenced
 		cutOff.none.Store(true)
 		began := time.Now()
 		store.ExpireLease(mustGet(t, store, "brokers/live/2")[0].Lease)

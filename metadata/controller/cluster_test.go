@@ -151,7 +151,9 @@ func TestOldControllerWritesNothing(t *testing.T) {
 	}
 	// Both brokers come back up, and the topic was never made.
 	for _, c := range []*Controller{a, b} {
-		eventually(t, c, "return", func(img *metadata.Image) bool { return img.Broker(1).Active() && img.Broker(2).Active() })
+		eventually(t, c, "return", func(img *metadata.Image) bool {
+			return len(img.Brokers()) == 2 && img.Broker(1).Active() && img.Broker(2).Active()
+		})
 		if c.Image().Topic("late") != nil {
 			t.Error("the write of the old controller was taken")
 		}

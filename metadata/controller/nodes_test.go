@@ -175,6 +175,7 @@ func shutDownWithSilence(t *testing.T, meanwhile func(stores []*silentStore)) (t
 	began := time.Now()
 	done := make(chan struct{})
 	go func() { defer close(done); meanwhile(stores) }()
+	synctest.Wait() // what meanwhile does at once precedes the shutdown
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err = w.nodes[2].ControlledShutdown(ctx)

@@ -149,6 +149,7 @@ func TestRemoveDeletesTrialGroupsUnlessGroupsAreLeftAlone(t *testing.T) {
 			f.here.CreateTopic("mine", 1, -1)
 			f.add(follow.AddRequest{Groups: groups})
 			f.commit(f.here, "here-test", "mine", 0)
+			synctest.Wait() // until all partitions of the coordinators have loaded
 			f.must(f.here.Follow().Remove(f.ctx, "old", false))
 			if at := f.committedAt("here-test", "mine"); at != want {
 				t.Errorf("with --groups %s the trial group is at %d", groups, at)

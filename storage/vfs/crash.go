@@ -3,6 +3,7 @@ package vfs
 import (
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 )
 
@@ -26,12 +27,12 @@ func (m *Mem) CrashClone(seed uint64) *Mem {
 	}
 	unnamed := map[nodeKey]bool{} // the node's newest name did not reach the disk
 	for _, op := range names {
-		survives := c.rng.Float64() < keep && (op.moved == nil || !unnamed[nodeKey{op.moved}])
+		survives := c.rng.Float64() < keep && (op.moved == nil || !unnamed[op.moved.key()])
 		if survives {
 			c.ops[op.dir] = append(c.ops[op.dir], op)
 		}
 		for _, change := range op.changes {
-			unnamed[nodeKey{change.node}] = !survives
+			unnamed[change.node.key()] = !survives
 		}
 	}
 	c.keepWrite = c.rng.Float64()
@@ -53,9 +54,11 @@ func (m *Mem) cloneWith(c *cloner) *Mem {
 	return &Mem{root: c.clone(m.root), locks: map[string]bool{}, size: m.size, limited: m.limited}
 }
 
-// nodeKey is the key of a map that is never iterated. The simulator's runtime gives all plain pointers one hash, so that their
+// nodeKey is a node's address, for a map that is never iterated. The simulator's runtime gives all keys with pointers one hash, so that
 // addresses do not decide the order of a map. A disk may have too many files for that.
-type nodeKey struct{ node *memNode }
+type nodeKey uintptr
+
+func (n *memNode) key() nodeKey { return nodeKey(reflect.ValueOf(n).Pointer()) }
 
 // cloner copies nodes, each once, however many names it has.
 type cloner struct {
@@ -66,11 +69,11 @@ type cloner struct {
 }
 
 func (c *cloner) clone(n *memNode) *memNode {
-	if done := c.nodes[nodeKey{n}]; done != nil {
+	if done := c.nodes[n.key()]; done != nil {
 		return done
 	}
 	out := &memNode{modTime: n.modTime}
-	c.nodes[nodeKey{n}] = out
+	c.nodes[n.key()] = out
 	if !n.isDir() {
 		out.synced = c.contents(n)
 		out.data = slices.Clone(out.synced)

@@ -575,7 +575,9 @@ func (l *logDirWorker) retire(p *Partition, why error, at *turn) {
 	case mayHaveLastCopy(at.img, log) && !p.leaderHasAllOf(log, m.opts.NodeID):
 		l.setAside(log, at.img, "the bucket may have lost records that this log has")
 	default:
-		if err := m.opts.Logs.DeleteLog(tp); err != nil {
+		if err := m.opts.Logs.DeleteLog(tp); errors.Is(err, storage.ErrClosed) {
+			m.opts.Log.Warn().Stringer("partition", tp).Msg("the broker stopped before it could delete a log; the next start finds that log stray")
+		} else if err != nil {
 			m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("deleting the log failed; it will be found stray at the next start")
 		}
 	}

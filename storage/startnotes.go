@@ -8,8 +8,6 @@ import (
 	"path"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -228,7 +226,7 @@ func (s *startNotes) writeSlot(index int, slot []byte) error {
 		return err
 	}
 	if s.closed {
-		return clientErrorf(kerr.KafkaStorageError, "storage is closed")
+		return ErrClosed
 	}
 	if s.file == nil {
 		file, err := s.fs.OpenOrCreate(s.name())

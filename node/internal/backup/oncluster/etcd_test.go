@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/metadata"
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/backup"
@@ -56,6 +57,7 @@ func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
 	ctx, admin := c.deadline(), kadm.NewClient(c.client())
 	c.CreateTopic("altered", 1, 1, "segment.ms=100")
 	c.awaitPoint("the topic", func(contents map[string]backup.Content) bool { return contents["altered-0"].Topic != "" })
+	c.Await("the metadata names the restore point", func(img *metadata.Image) bool { return img.Backup().Newest != "" })
 	s, _, err := node.ReadMetadata(ctx, c.config)
 	must(t, err)
 	var text strings.Builder

@@ -60,6 +60,7 @@ func TestFull(t *testing.T) {
 	fill := func(s *Store, from string) int {
 		t.Helper()
 		for i := range 200 {
+			s.space.server.Backend().ForceCommit() // or a fast machine writes far beyond the quota before etcd learns its size
 			if err := put(t, s, fmt.Sprint(from, i), 1<<20-100); errors.Is(err, metadata.ErrNoSpace) {
 				return i
 			} else if err != nil {

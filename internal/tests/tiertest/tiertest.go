@@ -215,8 +215,15 @@ func (p *Partition) Begin(producer int64) {
 // Abort appends the marker that aborts a producer's transaction.
 func (p *Partition) Abort(producer int64) {
 	p.broker.t.Helper()
+	p.AbortWithEpoch(producer, 0)
+}
+
+// AbortWithEpoch is Abort with the producer epoch of the marker.
+func (p *Partition) AbortWithEpoch(producer int64, epoch int16) {
+	p.broker.t.Helper()
 	p.aborted = append(p.aborted, object.Aborted{ProducerID: producer, FirstOffset: p.open[producer], LastOffset: p.End()})
-	p.append(protocol.AppendControlBatch(nil, protocol.ControlParams{TimestampMs: 1000 + p.End(), ProducerID: producer, Type: protocol.ControlAbort}), storage.Coordinator)
+	params := protocol.ControlParams{TimestampMs: 1000 + p.End(), ProducerID: producer, ProducerEpoch: epoch, Type: protocol.ControlAbort}
+	p.append(protocol.AppendControlBatch(nil, params), storage.Coordinator)
 }
 
 // Elect begins a leader epoch.

@@ -137,3 +137,25 @@ func TestTransactionBeginsAfterTheReceipt(t *testing.T) {
 		}
 	}
 }
+
+// A transaction has timed out, and its producer has continued with the epoch of the abort marker. Compaction has removed the
+// aborted records, and all else between that marker and a record of epoch 0.
+func TestMarkerDoesNotEndTheRecordsOfAnOldEpoch(t *testing.T) {
+	for _, epoch := range []int16{1, 2, 4} {
+		p := tiertest.New(t, tiertest.Options{}).Partition(0)
+		p.Begin(7)
+		p.AbortWithEpoch(7, epoch)
+		trails := searchAll(t, p, partitionsRequest{Producers: map[int64]horizon{7: {Epoch: epoch, Ms: 1000}}}, time.Hour)
+		if len(trails) != 1 || len(trails[0].Ends) != 1 {
+			t.Fatalf("epoch %d: %+v", epoch, trails)
+		}
+		if end := trails[0].Ends[0]; (end.Began != end.At) != (epoch == 1) {
+			t.Errorf("epoch %d: the marker is %+v", epoch, end)
+		}
+		ongoing := txn.Past{Epoch: epoch, State: txn.Ongoing, Partitions: []txn.TopicPartition{trails[0].Partition}, AllEarlier: true}
+		e := txn.Evidence{History: txn.History{7: {ongoing}}, Trails: trails, Epochs: map[int64]int16{7: epoch}}
+		if v := e.Repair().Verdict; len(v.Seen) > 0 {
+			t.Errorf("epoch %d: nothing was lost, but the verdict is %+v", epoch, v)
+		}
+	}
+}

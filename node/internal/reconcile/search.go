@@ -167,6 +167,9 @@ func (s *search) lastMarkers(whole bool) txn.Trail {
 	first := 0 // of the batches since the last marker
 	for i, w := range s.found {
 		if w.marker {
+			if i > 0 && s.found[i-1].Epoch < w.Epoch-1 {
+				first = i // the marker is not for records of so old an epoch: compaction has removed what lay between them
+			}
 			w.Began, first = s.found[first].At, i+1
 			w.Bumped = i > 0 && !s.found[i-1].marker && s.found[i-1].Epoch == w.Epoch-1
 			t.Ends = append(t.Ends, w.End)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 	"sync/atomic"
@@ -347,7 +348,10 @@ func (l *Log) setProducers(snapshot []byte) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// The guards stay valid, because this log has had no marker since it gave them out. Their writes may be waiting for the coordinator.
+	unverified := maps.Clone(l.producers.unverified)
 	err := l.producers.restore(name, snapshot)
+	l.producers.unverified = unverified
 	l.publishTxns()
 	return err
 }

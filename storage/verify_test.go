@@ -116,6 +116,20 @@ func TestTransactionBeginsOnlyWithAGuard(t *testing.T) {
 	x.unstable(0)
 }
 
+// A new leader reads its producers from the bucket while a write waits for the coordinator.
+func TestGuardOutlivesTheReplayOfProducers(t *testing.T) {
+	for _, bumps := range []bool{true, false} {
+		x := newTxnLog(t)
+		must(t, x.l.TruncateFullyAndStartAt(10))
+		b := txnBatch{id: 7, epoch: 1}
+		g := x.guard(b, bumps)
+		must(t, x.l.ReplayProducers(10, []protocol.Batch{txnBatch{id: 7}.bytes()}))
+		_, err := x.append(b, AppendOptions{Verify: true, Guard: g})
+		wantErr(t, err, nil)
+		x.unstable(10)
+	}
+}
+
 // The ABA of KIP-890: verified, ended, and only then written.
 func TestGuardIsWorthlessAfterTheEnd(t *testing.T) {
 	for _, opened := range []bool{true, false} {

@@ -126,6 +126,10 @@ func (d *logDir) open(o *Options) (err error) {
 	if err := mkdirDurable(d.fs, d.path); err != nil {
 		return err
 	}
+	if _, err := d.fs.Stat(path.Join(d.path, metaPropertiesFile)); errors.Is(err, errNotExist) {
+		// Whoever made the directory may not have synced its parent. The broker need not have the permission to do so.
+		_ = d.fs.SyncDir(path.Dir(path.Clean(d.path)))
+	}
 	if d.lock == nil {
 		if d.lock, err = d.fs.Lock(path.Join(d.path, lockFile)); err != nil {
 			return err

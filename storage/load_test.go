@@ -112,3 +112,16 @@ func TestProducerOfOldRecordsOutlivesARestart(t *testing.T) {
 		t.Errorf("%d producers are known hours after the start", n)
 	}
 }
+
+// A process that was killed has made the log directories, and has not synced their parent.
+func TestLogDirsThatExistedEmptySurviveAPowerCut(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, disk.MkdirAll("a"))
+	must(t, disk.MkdirAll("b"))
+	must(t, openTwoDirs(t, disk).Close(t.Context()))
+	for seed := range uint64(20) {
+		if _, err := disk.CrashClone(seed).Stat("b/" + metaPropertiesFile); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -181,10 +182,14 @@ func (l *loop[S]) run() {
 	retry := backoff.Backoff{First: loadPause, Longest: loadPauseMost}
 	for !l.isStopped() {
 		if err := l.load(); err != nil {
+			level := zerolog.ErrorLevel
+			if errors.Is(err, kerr.OffsetOutOfRange) && !l.failed.Load() {
+				level = zerolog.WarnLevel // a link may empty or cut the log during a load, and the next load then succeeds
+			}
 			l.noteLoad(err)
 			l.failed.Store(true)
 			pause := retry.Next()
-			l.o.Log.Error().Err(err).Str("coordinator", l.o.Name).Int32("partition", l.partition).Dur("next", pause).
+			l.o.Log.WithLevel(level).Err(err).Str("coordinator", l.o.Name).Int32("partition", l.partition).Dur("next", pause).
 				Msg("cannot load the coordinator's state; its partition has no coordinator until that succeeds")
 			l.rest(pause)
 			continue

@@ -18,7 +18,7 @@ var (
 	// ErrBeingDeleted passes by itself, when the background work on the earlier log has ended.
 	ErrBeingDeleted = clientErrorf(kerr.KafkaStorageError, "an earlier log of the partition is still being deleted or set aside")
 	// ErrClosed is the error of work that has outlasted the Manager, such as work that waited for a stalled disk.
-	ErrClosed = clientErrorf(kerr.KafkaStorageError, "storage is closed")
+	ErrClosed       = clientErrorf(kerr.KafkaStorageError, "storage is closed")
 	errBeingCreated = clientErrorf(kerr.KafkaStorageError, "a log of the partition is being created")
 	errMoveInDoubt  = clientErrorf(kerr.KafkaStorageError, "the partition's log was being moved to or from a directory that cannot be used")
 )

@@ -123,12 +123,8 @@ func openDir(o *Options, dir string, space *dirSpace) (*logDir, error) {
 }
 
 func (d *logDir) open(o *Options) (err error) {
-	if err := mkdirDurable(d.fs, d.path); err != nil {
+	if err := makeLogDir(d.fs, d.path); err != nil {
 		return err
-	}
-	if _, err := d.fs.Stat(path.Join(d.path, metaPropertiesFile)); errors.Is(err, errNotExist) {
-		// Whoever made the directory may not have synced its parent. The broker need not have the permission to do so.
-		_ = d.fs.SyncDir(path.Dir(path.Clean(d.path)))
 	}
 	if d.lock == nil {
 		if d.lock, err = d.fs.Lock(path.Join(d.path, lockFile)); err != nil {
@@ -145,8 +141,12 @@ func (d *logDir) open(o *Options) (err error) {
 	return d.takeMarker()
 }
 
-// mkdirDurable makes a directory and its parents, and makes those that are new durable.
-func mkdirDurable(fsys vfs.FS, dir string) error {
+// makeLogDir makes a log directory and its parents, so that they survive a power cut. That precedes the first write of
+// meta.properties, so a formatted directory needs nothing.
+func makeLogDir(fsys vfs.FS, dir string) error {
+	if _, err := fsys.Stat(path.Join(dir, metaPropertiesFile)); err == nil {
+		return nil
+	}
 	var made []string
 	for d := path.Clean(dir); ; d = path.Dir(d) {
 		_, err := fsys.Stat(d)
@@ -160,6 +160,11 @@ func mkdirDurable(fsys vfs.FS, dir string) error {
 		if d == path.Dir(d) {
 			break
 		}
+	}
+	if len(made) == 0 {
+		// Whoever made the directory may not have synced its parent. The broker may lack the permission to do so.
+		_ = fsys.SyncDir(path.Dir(path.Clean(dir)))
+		return nil
 	}
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err

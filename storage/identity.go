@@ -126,7 +126,7 @@ func writtenByGregor(data []byte) bool {
 // Format makes a log directory and gives it an identity, durably. Open does the same for a directory that has none. The
 // directory keeps its id if it has one.
 func Format(files vfs.FS, dir string, id Identity) error {
-	if err := files.MkdirAll(dir); err != nil {
+	if err := makeLogDir(files, dir); err != nil {
 		return err
 	}
 	p := properties{Identity: id}

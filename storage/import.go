@@ -215,7 +215,7 @@ func CanImport(files vfs.FS, dir string) error {
 
 // BeginImport makes a directory for logs that are taken over, and removes what an import left there that did not end.
 func BeginImport(files vfs.FS, dir string) error {
-	if err := mkdirDurable(files, dir); err != nil {
+	if err := makeLogDir(files, dir); err != nil {
 		return err
 	}
 	entries, err := files.List(dir)

@@ -125,3 +125,13 @@ func TestLogDirsThatExistedEmptySurviveAPowerCut(t *testing.T) {
 		}
 	}
 }
+
+func TestFormattedLogDirSurvivesAPowerCut(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, Format(disk, "data/logs", Identity{ClusterID: "cluster", NodeID: 1}))
+	for seed := range uint64(20) {
+		if _, err := disk.CrashClone(seed).Stat("data/logs/" + metaPropertiesFile); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}

@@ -286,7 +286,15 @@ func (l *logDirWorker) setAside(log *storage.Log, img *metadata.Image, why strin
 	told.Warn().Stringer("partition", tp).Stringer("topic_id", log.ID()).Str("dir", log.Dir()).
 		Msg("stray log set aside as -stray: " + why)
 	if err := rename(tp); err != nil {
-		told.Error().Err(err).Stringer("partition", tp).Msg("setting a stray log aside failed")
+		l.logFailure(err, tp, "setting a stray log aside failed")
+	}
+}
+
+// logFailure logs an error of the storage, unless the broker has stopped: the worker of a stalled directory may outlive the
+// storage. The next start does the work that was left.
+func (l *logDirWorker) logFailure(err error, tp storage.TopicPartition, message string) {
+	if !l.isClosed() {
+		l.m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg(message)
 	}
 }
 
@@ -417,8 +425,8 @@ func (l *logDirWorker) create(t *metadata.Topic, n int32, effective func() confi
 		m.opts.Log.Warn().Err(err).Stringer("partition", tp).Msg("partition is offline until another log directory responds")
 	case errors.Is(err, storage.ErrBeingDeleted):
 		m.opts.Log.Warn().Stringer("partition", tp).Msg("partition is offline until its earlier log has been deleted")
-	case err != nil && !l.isClosed(): // the worker of a stalled directory may outlive the storage
-		m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("partition is offline")
+	case err != nil:
+		l.logFailure(err, tp, "partition is offline")
 	}
 	p := l.newReplica(t, n, &cfg, log, err)
 	if err != nil && !errors.Is(err, errMissing) && !errors.Is(err, errOffline) {
@@ -575,10 +583,8 @@ func (l *logDirWorker) retire(p *Partition, why error, at *turn) {
 	case mayHaveLastCopy(at.img, log) && !p.leaderHasAllOf(log, m.opts.NodeID):
 		l.setAside(log, at.img, "the bucket may have lost records that this log has")
 	default:
-		if err := m.opts.Logs.DeleteLog(tp); errors.Is(err, storage.ErrClosed) {
-			m.opts.Log.Warn().Stringer("partition", tp).Msg("the broker stopped before it could delete a log; the next start finds that log stray")
-		} else if err != nil {
-			m.opts.Log.Error().Err(err).Stringer("partition", tp).Msg("deleting the log failed; it will be found stray at the next start")
+		if err := m.opts.Logs.DeleteLog(tp); err != nil {
+			l.logFailure(err, tp, "deleting the log failed; it will be found stray at the next start")
 		}
 	}
 	l.setPart(PartitionID{Topic: p.id, Partition: p.index}, nil)

@@ -686,3 +686,29 @@ func TestStrayHangs(t *testing.T) {
 		closeLogs(t, logs)
 	})
 }
+
+// The worker of a stalled directory goes on when the directory responds, although the broker may have stopped by then.
+func TestWorkerThatOutlivesTheStorageLogsNoError(t *testing.T) {
+	for name, relists := range map[string]bool{"deleting a log": false, "setting a log aside": true} {
+		t.Run(name, func(t *testing.T) {
+			var logged strings.Builder
+			logs := disk{fs: vfs.NewMem(), dirs: []string{"/a"}}.open(t)
+			w := &world{tb: t, img: metadata.Empty(), m: New(Options{
+				Logs: logs, NodeID: 1, Config: config.Defaults(), Now: time.Now, Log: zerolog.New(&logged).Level(zerolog.ErrorLevel),
+			})}
+			w.set(topicT)
+			replica := w.find("t", 0)
+			w.m.Close()
+			closeLogs(t, logs)
+
+			w.relists = relists
+			w.set()
+			if replica.Gone() == nil {
+				t.Error("the worker has not removed the replica")
+			}
+			if logged.Len() > 0 {
+				t.Errorf("the worker logged %s", &logged)
+			}
+		})
+	}
+}

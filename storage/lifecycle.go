@@ -17,8 +17,7 @@ import (
 var (
 	// ErrBeingDeleted passes by itself, when the background work on the earlier log has ended.
 	ErrBeingDeleted = clientErrorf(kerr.KafkaStorageError, "an earlier log of the partition is still being deleted or set aside")
-	// ErrClosed is the error of work that has outlasted the Manager, such as work that waited for a stalled disk.
-	ErrClosed       = clientErrorf(kerr.KafkaStorageError, "storage is closed")
+	errClosed       = clientErrorf(kerr.KafkaStorageError, "storage is closed")
 	errBeingCreated = clientErrorf(kerr.KafkaStorageError, "a log of the partition is being created")
 	errMoveInDoubt  = clientErrorf(kerr.KafkaStorageError, "the partition's log was being moved to or from a directory that cannot be used")
 )
@@ -134,7 +133,7 @@ func (m *Manager) reserve(d *logDir, tp TopicPartition) (*Log, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return nil, ErrClosed
+		return nil, errClosed
 	}
 	if l := m.logs[tp]; l != nil {
 		return l, nil
@@ -330,7 +329,7 @@ func (m *Manager) release(l *Log) (seq int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return 0, ErrClosed
+		return 0, errClosed
 	}
 	if m.logs[l.tp] != l {
 		return 0, nil

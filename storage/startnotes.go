@@ -226,7 +226,7 @@ func (s *startNotes) writeSlot(index int, slot []byte) error {
 		return err
 	}
 	if s.closed {
-		return ErrClosed
+		return errClosed
 	}
 	if s.file == nil {
 		file, err := s.fs.OpenOrCreate(s.name())

@@ -46,7 +46,7 @@ type testNode struct {
 	calls *rpc.Router
 	// The rest is guarded by cluster.mu.
 	old, writesHang, readsHang, watchHangs bool
-	writeTakes                             time.Duration
+	writeTakes                             time.Duration // the latency of the store
 	diskStalled                            bool
 	silentLeaders                          []int32
 	committed                              int64

@@ -43,10 +43,11 @@ func TestLostBroker(t *testing.T) {
 func TestBrokerThatIsLostRightAfterItsReturn(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.freeze(3, 150*ms) // its beats now fall between those of the controller
+		// Let the beats settle into that order.
 		time.Sleep(time.Second)
 		c.lose(3)
 		c.between(0, 1100*ms, "the fence", c.fenced(3))
-		time.Sleep(session)
+		time.Sleep(session) // the broker loses its session too
 		c.set(func() { c.nodes[1].writeTakes = 40 * ms })
 		c.heal()
 		fencedAt := c.image().Revision

@@ -79,10 +79,23 @@ func (m *migration) node(id int32) []*machine {
 	return m.follower.machines[id-1 : id]
 }
 
-// bears tells whether the guarantees cover a strike. Until the shadows are frozen, the source has all that they may lose.
+// bears tells whether the guarantees cover a strike.
 func (m *migration) bears(st strike, state metadata.LinkState, alone bool) bool {
-	copies := (state == metadata.LinkShadow || state == metadata.LinkClosing) && !m.s.Link.SourceDies
-	return !st.byPower || m.s.Flush || alone && (copies || m.s.Lossy && st.victim != "all power")
+	return !st.byPower || m.s.Flush || alone && (m.hasOnlyCopies(state) || m.s.Lossy && st.victim != "all power")
+}
+
+// hasOnlyCopies tells whether the source has all that the follower may lose. That ends when the shadows are frozen, and
+// does not hold while a group commits its offsets at the follower.
+func (m *migration) hasOnlyCopies(state metadata.LinkState) bool {
+	copying := state == metadata.LinkShadow || state == metadata.LinkClosing
+	groupsMoved := slices.ContainsFunc(m.s.groups, func(g *group) bool { return g.movedTo != nil })
+	return copying && !groupsMoved && !m.s.Link.SourceDies
+}
+
+// hasCopiedOffsets tells whether a topic is the follower's __consumer_offsets, and has only offsets that the link can copy again.
+func (c *cluster) hasCopiedOffsets(t *metadata.Topic) bool {
+	m := c.sim.migration
+	return m != nil && c == m.follower && t.Name == metadata.OffsetsTopic && m.hasOnlyCopies(m.link().State)
 }
 
 // strikeBetweenStates strikes once in some states of the link, before it reaches the next one.

@@ -22,6 +22,10 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 	if kept == h.End {
 		return
 	}
+	if !excuse.Check("P3 elections keep own records").Unless("copied offsets", leader.lostPower && c.hasCopiedOffsets(t)).Applies() {
+		h.Lose(kept)
+		return
+	}
 	finding := fmt.Sprintf("P3 lost-write: %v is committed up to offset %d, and %v was elected with %d%s", h, h.End, leader, kept, leader.lastDamage())
 	if h.Start == h.End {
 		finding += ", while all records had expired"

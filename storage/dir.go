@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -162,7 +163,7 @@ func makeLogDir(fsys vfs.FS, dir string) error {
 		}
 	}
 	if len(made) == 0 {
-		// Whoever made the directory may not have synced its parent. The broker may lack the permission to do so.
+		// Whoever made the directory may not have synced its parent. That may be another file system, which cannot be synced.
 		_ = fsys.SyncDir(path.Dir(path.Clean(dir)))
 		return nil
 	}
@@ -170,7 +171,8 @@ func makeLogDir(fsys vfs.FS, dir string) error {
 		return err
 	}
 	for _, d := range made {
-		if err := fsys.SyncDir(path.Dir(d)); err != nil {
+		// A sync needs the permission to read the parent, and making a directory does not.
+		if err := fsys.SyncDir(path.Dir(d)); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 	}

@@ -135,3 +135,14 @@ func TestFormattedLogDirSurvivesAPowerCut(t *testing.T) {
 		}
 	}
 }
+
+// The user may write to the parent directory, but not read it.
+func TestFormatNeedsNoPermissionToSyncTheParent(t *testing.T) {
+	disk := vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpSyncDir && op.Name == "data" {
+			return &vfs.Fault{Err: syscall.EACCES}
+		}
+		return nil
+	})
+	must(t, Format(disk, "data/logs", Identity{ClusterID: "cluster", NodeID: 1}))
+}

@@ -51,6 +51,8 @@ type migration struct {
 	s                *simulation
 	source, follower *cluster
 	side             *sideTopic
+	// lostUnsynced says that all nodes of the follower have lost power and their unsynced records, and have not recovered yet.
+	lostUnsynced bool
 }
 
 // migrate has a second cluster follow the first for some episodes, and then take over.

@@ -92,10 +92,10 @@ func (m *migration) hasOnlyCopies(state metadata.LinkState) bool {
 	return copying && !groupsMoved && !m.s.Link.SourceDies
 }
 
-// hasCopiedOffsets tells whether a topic is the follower's __consumer_offsets, and has only offsets that the link can copy again.
-func (c *cluster) hasCopiedOffsets(t *metadata.Topic) bool {
+// mayLoseCopiedOffsets tells whether a topic is the follower's __consumer_offsets, right after a power cut of all its nodes.
+func (c *cluster) mayLoseCopiedOffsets(t *metadata.Topic) bool {
 	m := c.sim.migration
-	return m != nil && c == m.follower && t.Name == metadata.OffsetsTopic && m.hasOnlyCopies(m.link().State)
+	return m != nil && m.lostUnsynced && c == m.follower && t.Name == metadata.OffsetsTopic
 }
 
 // strikeBetweenStates strikes once in some states of the link, before it reaches the next one.
@@ -150,6 +150,7 @@ func (m *migration) bringDown(st strike, victims []*machine) {
 	down := (*machine).kill
 	if st.byPower {
 		down = cutPower
+		m.lostUnsynced = !m.s.Flush && len(victims) == len(m.follower.machines)
 	}
 	var restarts []func()
 	for _, at := range victims {

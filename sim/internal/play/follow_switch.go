@@ -133,6 +133,7 @@ func (m *migration) switchAmidStrikes(request follow.SwitchRequest) {
 		awaitUpTo(longestPatience, func() bool { return !m.link().Switching() })
 		end()
 		m.s.eventually(m.follower.healthy)
+		m.lostUnsynced = false
 		m.awaitOutcome()
 	}
 	request.PatienceMs = 0

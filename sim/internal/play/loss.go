@@ -22,7 +22,7 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 	if kept == h.End {
 		return
 	}
-	if !excuse.Check("P3 elections keep own records").Unless("copied offsets", leader.lostPower && c.hasCopiedOffsets(t)).Applies() {
+	if !excuse.Check("P3 elections keep own records").Unless("copied offsets", c.mayLoseCopiedOffsets(t)).Applies() {
 		h.Lose(kept)
 		return
 	}

@@ -92,10 +92,11 @@ func (m *migration) hasOnlyCopies(state metadata.LinkState) bool {
 	return copying && !groupsMoved && !m.s.Link.SourceDies
 }
 
-// mayLoseCopiedOffsets tells whether a topic is the follower's __consumer_offsets, right after a power cut of all its nodes.
+// mayLoseCopiedOffsets tells whether a topic has the follower's offsets of groups, right after a power cut of all its nodes.
 func (c *cluster) mayLoseCopiedOffsets(t *metadata.Topic) bool {
 	m := c.sim.migration
-	return m != nil && m.lostUnsynced && c == m.follower && t.Name == metadata.OffsetsTopic
+	hasOffsets := t.Name == metadata.OffsetsTopic || t.Name == metadata.ShareStateTopic
+	return m != nil && m.lostUnsynced && c == m.follower && hasOffsets
 }
 
 // strikeBetweenStates strikes once in some states of the link, before it reaches the next one.

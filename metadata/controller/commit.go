@@ -216,10 +216,9 @@ func (c *Controller) write(img *metadata.Image, txn metadata.Txn) (int64, error)
 	return result.Revision, nil
 }
 
-// awaitRevision returns the newest image once it is of at least that revision. The wait ends with the session, because the watch
-// delivers nothing during an outage of the store, and only the decision loop can note that the node is isolated.
+// awaitRevision returns the newest image once it is of at least that revision.
 func (c *Controller) awaitRevision(revision int64) (*metadata.Image, error) {
-	err := c.newest.awaitInSession(c.ctx, c.session.lost, func(img *metadata.Image) bool { return img.Revision >= revision })
+	err := c.newest.awaitRevision(c.ctx, revision)
 	return c.newest.load(), err
 }
 

@@ -159,7 +159,8 @@ type Controller struct {
 	// fresh holds a token when the apply loop may have something to do.
 	fresh       chan struct{}
 	brokerEpoch atomic.Int64
-	isolated    atomic.Bool
+	// sessionLost is the channel lost of the newest session, for Isolated. It is nil before the first session.
+	sessionLost atomic.Pointer[<-chan struct{}]
 	// stamped is the broker epoch that is in the log directories.
 	stamped   atomic.Int64
 	elections electionCounts

@@ -94,6 +94,50 @@ func TestIsolatedWhileAwaitingItsOwnWrite(t *testing.T) {
 	})
 }
 
+// hangingWrites is a store that can be told to leave writes without a response.
+type hangingWrites struct {
+	metadata.Store
+	hang atomic.Bool
+}
+
+func (s *hangingWrites) Txn(ctx context.Context, txn metadata.Txn) (metadata.TxnResult, error) {
+	if s.hang.Load() {
+		<-ctx.Done()
+		return metadata.TxnResult{}, ctx.Err()
+	}
+	return s.Store.Txn(ctx, txn)
+}
+
+// The timeout of a write doubles during an outage of the store, so a write can outlast the session by seconds.
+func TestIsolatedWhileAWriteHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &hangingWrites{Store: memstore.New()}
+		c := start(t, Options{Store: store, NodeID: 1})
+		lease := mustGet(t, store, "brokers/live/1")[0].Lease
+		synctest.Wait()
+
+		store.hang.Store(true)
+		created := make(chan []metadata.TopicResult, 1)
+		go func() {
+			created <- c.CreateTopics(testContext(t), []metadata.NewTopic{{Name: "t", Partitions: 1, ReplicationFactor: 1}}, false)
+		}()
+		synctest.Wait()
+		if err := store.Revoke(t.Context(), lease); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if !c.Isolated() {
+			t.Error("the node has lost its session, and does not know that it is isolated")
+		}
+
+		store.hang.Store(false)
+		<-created
+		eventually(t, c, "a new session", func(img *metadata.Image) bool {
+			return img.Broker(1).Active() && img.ControllerID() == 1 && !c.Isolated()
+		})
+	})
+}
+
 // TestWithoutTheStore: while nothing can be written nobody is fenced or elected and
 // no in-sync set changes, and the outcome of what is asked for is open; afterwards
 // what is due is done.

@@ -52,14 +52,13 @@ func (c *Controller) ensureSession() error {
 		return err
 	}
 	*s = session{lease: lease, lost: lost, stop: stop}
-	c.isolated.Store(false)
+	c.sessionLost.Store(&lost)
 	return nil
 }
 
 // endSession takes notice that the lease is gone. The next turn begins another session.
 func (c *Controller) endSession() {
 	c.log.Warn().Msg("metadata session lost")
-	c.isolated.Store(true)
 	if c.session.stop != nil {
 		c.session.stop()
 	}
@@ -70,7 +69,20 @@ func (c *Controller) endSession() {
 // may have been fenced without knowing it. The opposite is not certain: the others may have
 // ended a session that this node believes in. So no safety may depend on Isolated (rule 3 of
 // docs/internals/invariants.md).
-func (c *Controller) Isolated() bool { return c.isolated.Load() }
+//
+// Isolated does not rely on the decision loop, which may be waiting for the store. It is called for each append, and takes no lock.
+func (c *Controller) Isolated() bool {
+	lost := c.sessionLost.Load()
+	if lost == nil {
+		return false
+	}
+	select {
+	case <-*lost:
+		return true
+	default:
+		return false
+	}
+}
 
 // liveness returns what this broker should say of itself.
 func (c *Controller) liveness(img *metadata.Image) metadata.Liveness {

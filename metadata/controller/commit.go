@@ -216,9 +216,10 @@ func (c *Controller) write(img *metadata.Image, txn metadata.Txn) (int64, error)
 	return result.Revision, nil
 }
 
-// awaitRevision returns the newest image once it is of at least that revision.
+// awaitRevision returns the newest image once it is of at least that revision. The wait ends with the session, because the watch
+// delivers nothing during an outage of the store, and the decision loop has to log the loss.
 func (c *Controller) awaitRevision(revision int64) (*metadata.Image, error) {
-	err := c.newest.awaitRevision(c.ctx, revision)
+	err := c.newest.awaitInSession(c.ctx, c.session.lost, func(img *metadata.Image) bool { return img.Revision >= revision })
 	return c.newest.load(), err
 }
 

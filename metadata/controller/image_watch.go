@@ -53,6 +53,11 @@ func (b *board) set(img *metadata.Image) {
 // await returns when the image meets a condition, which is asked on the goroutine
 // that sets images.
 func (b *board) await(ctx context.Context, done func(*metadata.Image) bool) error {
+	return b.awaitInSession(ctx, nil, done)
+}
+
+// awaitInSession is await, but returns metadata.ErrLeaseNotFound if sessionLost closes first.
+func (b *board) awaitInSession(ctx context.Context, sessionLost <-chan struct{}, done func(*metadata.Image) bool) error {
 	w := &waiter{done: done, ch: make(chan struct{})}
 	b.mu.Lock()
 	if done(b.load()) {
@@ -64,6 +69,9 @@ func (b *board) await(ctx context.Context, done func(*metadata.Image) bool) erro
 	select {
 	case <-w.ch:
 		return nil
+	case <-sessionLost:
+		b.drop(w)
+		return metadata.ErrLeaseNotFound
 	case <-ctx.Done():
 		b.drop(w)
 		return ctx.Err()

@@ -3,11 +3,13 @@ package controller
 import (
 	"context"
 	"errors"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/metadata"
@@ -64,7 +66,13 @@ func TestIsolatedWhileAwaitingItsOwnWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		watched := newLagging()
 		store := &noLeases{Store: watched}
-		c := start(t, Options{Store: store, NodeID: 1})
+		var warned atomic.Bool
+		log := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+			if message == "metadata session lost" {
+				warned.Store(true)
+			}
+		}))
+		c := start(t, Options{Store: store, NodeID: 1, Log: log})
 		lease := mustGet(t, store, "brokers/live/1")[0].Lease
 		synctest.Wait()
 
@@ -81,6 +89,9 @@ func TestIsolatedWhileAwaitingItsOwnWrite(t *testing.T) {
 		synctest.Wait()
 		if !c.Isolated() {
 			t.Error("the node has lost its session, and does not know that it is isolated")
+		}
+		if !warned.Load() {
+			t.Error("the log does not mention the lost session")
 		}
 
 		store.none.Store(false)

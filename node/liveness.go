@@ -25,7 +25,9 @@ func (n *Node) newMonitor(o Options) {
 		return
 	}
 	v := o.Config
-	nodes := newNodes(v, n.id, n.image, n.orOffered(watchedAddress), n.spares.Dial)
+	// A second observer tries to reach a node for up to a session timeout before it responds.
+	requestTimeout := max(v.Duration("controller.socket.timeout.ms"), v.Duration("broker.session.timeout.ms"))
+	nodes := newNodes(v, n.id, n.image, n.orOffered(watchedAddress), n.spares.Dial, requestTimeout)
 	n.onClose(closeHeartbeats, nodes.Close)
 	silentLeaders := func(time.Duration) []int32 { return nil }
 	if n.peers != nil {

@@ -29,6 +29,23 @@ func TestFalseAlarmEnds(t *testing.T) {
 	})
 }
 
+// A second observer responds only after half of failure.detector.timeout.ms, which is longer than this socket timeout.
+func TestFailureDetectorOutwaitsAShortSocketTimeout(t *testing.T) {
+	options := clustertest.Options{Nodes: 3, Settings: []string{"controller.socket.timeout.ms=1000"}}
+	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
+		time.Sleep(2 * time.Second) // in simulated time; the failure detector suspects only a node that it has heard
+		active := c.Node(c.Image().ControllerID())
+		lost := active.ID()%3 + 1
+		heal := c.Unplug(lost)
+		defer heal()
+
+		active.Await("two brokers", clustertest.Serving(2))
+		if !active.Image().Broker(lost).Failed {
+			t.Errorf("broker %d was fenced only when its session expired", lost)
+		}
+	})
+}
+
 // TestKilledNode: the end of a process is noticed by its closed connections, the
 // controller's too, long before its session runs out; and a process that comes
 // back need not wait for that either.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,9 +16,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// newNodes makes the way to the other nodes as parts of the cluster: to the
-// controller, and to brokers where they listen for brokers.
-func newNodes(v *config.Values, id int32, image func() *metadata.Image, address addressOf, connect dial) *peer.Peers {
+// newNodes returns a pool of connections to the controller and to the brokers' inter-broker listeners.
+func newNodes(v *config.Values, id int32, image func() *metadata.Image, address addressOf, connect dial, timeout time.Duration) *peer.Peers {
 	listener := v.InterBrokerListener()
 	return peer.New(peer.Options{
 		ClientID: fmt.Sprintf("node-%d", id),
@@ -26,7 +26,7 @@ func newNodes(v *config.Values, id int32, image func() *metadata.Image, address 
 		Dial:     connect,
 
 		ConnectTimeout: v.Duration("socket.connection.setup.timeout.ms"),
-		RequestTimeout: v.Duration("controller.socket.timeout.ms"),
+		RequestTimeout: timeout,
 	})
 }
 

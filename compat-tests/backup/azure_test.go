@@ -34,7 +34,7 @@ func TestAzure(t *testing.T) {
 	shop.awaitOrdersInBucket()
 	await(t, "the tiered orders", readOrders)
 	shop.writeOrders(200)
-	c.awaitBackup(orders, 400)
+	c.awaitBackup(orders, int64(len(shop.written())))
 
 	c.destroy()
 	c.restore("")

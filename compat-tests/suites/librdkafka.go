@@ -24,7 +24,7 @@ const librdkafkaPackage = "@confluentinc/kafka-javascript@1.10.1"
 
 // buildLibrdkafka builds librdkafka and its test runner.
 func buildLibrdkafka() (string, error) {
-	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "5"}, func(dir string) error {
+	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "7"}, func(dir string) error {
 		npm, err := harness.Need("npm", "librdkafka's sources")
 		if err != nil {
 			return err
@@ -89,29 +89,39 @@ var (
 	aclCase       = regexp.MustCompile(`(?m)^( *)(do_test_[A-Za-z]*Acls\(rk, mainq)`)
 	// spreadCase calls a case that fails if one response has the records of all partitions, as that of a single broker may.
 	spreadCase = regexp.MustCompile(`(?m)^ +do_test_(mixed_ack_mode_same_group|destroy_with_(ex|im)plicit_ack)\([^;]*;`)
-	// earlyCloseCase calls a case that closes a consumer right after subscribing. With any broker, librdkafka hangs if it is
-	// closed between its assignment and the next Metadata response.
-	earlyCloseCase = regexp.MustCompile(`(?m)^ +do_test_no_pending_acks\(\);`)
+	// assignmentHandler matches the first lines of the function that applies the assignment of a consumer or share consumer.
+	assignmentHandler = regexp.MustCompile(`(?m)^static \w+ rd_kafka_cgrp_consumer_handle_next_assignment\([^;{]*\{`)
 )
+
+// ignoreAssignmentWhileClosing mends a fault of librdkafka: with any broker, a consumer hangs if it is closed between its
+// assignment and the next Metadata response. Several tests close consumers at about that time, and would hang now and then.
+func ignoreAssignmentWhileClosing(source string) string {
+	return assignmentHandler.ReplaceAllString(source, "$0 if (rkcg->rkcg_flags & RD_KAFKA_CGRP_F_TERMINATE) return RD_KAFKA_OP_RES_HANDLED;")
+}
 
 // adaptLibrdkafka changes what would need a cluster or an authorizer: topics
 // with three replicas get the broker's default, ACL cases run only if asked for,
 // and cases that depend on the timing of responses do not run.
+// ignoreAssignmentWhileClosing is the only change to the library itself.
 func adaptLibrdkafka(src string) error {
 	withoutSpreadCases := func(s string) string { return spreadCase.ReplaceAllString(s, "if (0) $0") }
 	for file, edit := range map[string]func(string) string{
-		"0103-transactions.c":               func(s string) string { return threeReplicas.ReplaceAllString(s, "$1, -1, 5000);") },
-		"0172-share_consumer_acknowledge.c": withoutSpreadCases,
-		"0176-share_consumer_commit_sync.c": func(s string) string { return earlyCloseCase.ReplaceAllString(s, "if (0) $0") },
-		"0179-share_consumer_destroy.c":     withoutSpreadCases,
-		"0081-admin.c":                      func(s string) string { return aclCase.ReplaceAllString(s, `${1}if (test_getenv("ACLS", NULL)) $2`) },
+		"src/rdkafka_cgrp.c":                      ignoreAssignmentWhileClosing,
+		"tests/0103-transactions.c":               func(s string) string { return threeReplicas.ReplaceAllString(s, "$1, -1, 5000);") },
+		"tests/0172-share_consumer_acknowledge.c": withoutSpreadCases,
+		"tests/0179-share_consumer_destroy.c":     withoutSpreadCases,
+		"tests/0081-admin.c":                      func(s string) string { return aclCase.ReplaceAllString(s, `${1}if (test_getenv("ACLS", NULL)) $2`) },
 	} {
-		path := filepath.Join(src, "tests", file)
+		path := filepath.Join(src, file)
 		b, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, []byte(edit(string(b))), 0o644); err != nil {
+		edited := edit(string(b))
+		if edited == string(b) {
+			return fmt.Errorf("the edit of %s does not fit this version of librdkafka", file)
+		}
+		if err := os.WriteFile(path, []byte(edited), 0o644); err != nil {
 			return err
 		}
 	}
@@ -209,6 +219,8 @@ func kafkaPath(dir string) (string, error) {
 var (
 	colours  = regexp.MustCompile(`\x1b(\[[0-9;]*m|\(B)`)
 	verdicts = regexp.MustCompile(`=+ Test (\S+) (PASSED|SKIPPED|FAILED) =+`)
+	// progress matches the line that the runner prints each second. It would hide the last step of a test that hangs.
+	progress = regexp.MustCompile(`(?m)^.* test\(s\) running:.*\n`)
 	reasons  = regexp.MustCompile(`(?m)^.*(### Test.*\n|TEST FAILURE|_FAIL|assert|failed:).*$`)
 )
 
@@ -225,6 +237,7 @@ func librdkafkaTest(work string, env []string, test string) (r result, crashed b
 	}
 	raw, err := cmd.CombinedOutput()
 	out := colours.ReplaceAllString(string(raw), "")
+	out = progress.ReplaceAllString(out, "")
 	r = result{name: test, state: skipped}
 	verdict := ""
 	for _, m := range verdicts.FindAllStringSubmatch(out, -1) {

@@ -33,8 +33,9 @@ FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
 FORMAT5  := 9af01576
 FORMAT6  := 29d416c1
-# This release stores format 6 too, so only its nodes need tests of their own.
+# These releases store format 6 too, so only their nodes need tests of their own.
 RELEASE_0_7_0 := a73dbd51
+RELEASE_0_8_0 := 5043f0d3
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 # What dist and release build for, such as "linux/amd64 darwin/arm64". Empty means all platforms.
@@ -289,6 +290,7 @@ compat: build
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT5) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT6) || failed=1; \
 	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(RELEASE_0_7_0) || failed=1; \
+	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(RELEASE_0_8_0) || failed=1; \
 	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 
@@ -316,7 +318,7 @@ failover: build
 
 ## days: the scoreboard of restarts, pauses and failures on gregor and Apache Kafka; DAYSFLAGS='-days kill-* -brokers gregor' plays a part
 days: build
-	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(RELEASE_0_7_0) $(DAYSFLAGS)
+	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(RELEASE_0_8_0) $(DAYSFLAGS)
 ifeq ($(DAYSFLAGS),)
 	$(MAKE) days DAYSFLAGS='-secure -brokers gregor -days grow,move-node,move-controllers,empty-disk,rollback'
 	$(MAKE) matrix

@@ -76,7 +76,7 @@ func startNodesWithAllMetrics(t *testing.T) []*process {
 		"schema.registry.address=" + registry, "client.metrics.otlp.endpoint=http://" + testutil.ClosedPort(t),
 	})...)
 	makeTraffic(t, first.addr)
-	get(t, "http://"+registry+"/subjects")
+	validateRecords(t, first.addr, registry)
 	second := startWith(t, slices.Concat(cluster, []string{"node.id=2", "process.roles=broker", "listeners=PLAINTEXT://127.0.0.1:0"})...)
 
 	linked := startWith(t, slices.Concat(small, []string{"metadata.store=memory", "listeners=PLAINTEXT://127.0.0.1:0"})...)
@@ -134,6 +134,26 @@ func makeTraffic(t *testing.T, addr string) {
 	consumer := newClient(t, addr, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	check(nil, consumer.PollFetches(t.Context()).Err())
 	check(nil, consumer.CommitUncommittedOffsets(t.Context()))
+}
+
+// validateRecords writes a valid and an invalid record to a topic that reports invalid records.
+func validateRecords(t *testing.T, addr, registry string) {
+	t.Helper()
+	schema := `{"schemaType": "JSON", "schema": "{\"type\": \"object\"}"}`
+	resp, err := http.Post("http://"+registry+"/subjects/payments-value/versions", "application/json", strings.NewReader(schema))
+	if body := responseBody(t, resp, err); resp.StatusCode != http.StatusOK {
+		t.Fatalf("the schema was not registered: %s", body)
+	}
+	producer := newClient(t, addr, kgo.DefaultProduceTopic("payments"))
+	settings := map[string]*string{"value.schema.validation": new("json"), "schema.validation.action": new("report")}
+	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 1, 1, settings, "payments"); err != nil {
+		t.Fatal(err)
+	}
+	for _, value := range []string{"{}", "[]"} {
+		if err := producer.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func get(t *testing.T, url string) string {

@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-var previousFlag = flag.String("previous", "a73dbd51", "the commit or the binary of the release that TestRollback returns to")
+var previousFlag = flag.String("previous", "5043f0d3", "the commit or the binary of the release that TestRollback returns to")
 
 // TestRollback lets the previous release and this one take turns on the same disks and bucket, after clean stops and after kills.
 // At the end, the previous release restores this release's backup. The scoreboard's day "rollback" has the rolling restarts.

@@ -5,6 +5,7 @@
 GO       ?= go
 FUZZTIME ?= 5s
 SIMTIME  ?= 10m
+REPEATS  ?= 20
 FAILOVER ?= losses
 CHAOSTIME ?= 10m
 CHAOSBROKERS ?= 3
@@ -23,6 +24,7 @@ FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 SLOWPKGS := ./metadata/etcdembed ./node ./node/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
+CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKGS) | grep tests/clustertest | cut -d ' ' -f 1)
 TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
 # Randomized tests play the same cases in each run, so that a change fails only for its own faults. 0 draws a new seed.
 export RAPID_SEED ?= 1
@@ -65,7 +67,7 @@ LINTMEMORY := GOGC=400 GOMEMLIMIT=4GiB
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(LINTMEMORY) $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
+.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-repeat test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -181,6 +183,10 @@ endif
 ## test-long: the broker's tests at full size, with five times the seeds of test-full
 test-long:
 	GREGOR_TEST_FULL=long $(MAKE) test-broker
+
+## test-repeat: each package with cluster tests REPEATS times, for tests that fail only now and then
+test-repeat:
+	$(FEWER_COLLECTIONS) $(GO) test $(TESTFLAGS) -timeout 300m -count=$(REPEATS) $(CLUSTERPKGS)
 
 test-broker:
 	@$(FEWER_COLLECTIONS) $(GO) test $(TESTFLAGS) $(TESTPKGS)

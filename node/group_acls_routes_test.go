@@ -66,7 +66,7 @@ func startShop(g *guarded) (stop func()) {
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "shop-group", "member", 1000
 	join.SubscribedTopicNames, join.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	_, joinErr := join.RequestWith(g.T.Context(), client)
+	_, joinErr := clustertest.AskCoordinator(g.T, client, "shop-group", join)
 	if err := errors.Join(commitErr, joinErr, client.BeginTransaction(), client.ProduceSync(g.T.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
 		g.T.Fatal(err)
 	}

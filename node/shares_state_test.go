@@ -52,15 +52,8 @@ func newRawSharer(t *testing.T, cluster *clustertest.Cluster) *rawSharer {
 func (m *rawSharer) heartbeat(epoch int32) {
 	m.t.Helper()
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}
-	resp, err := req.RequestWith(m.ctx, m.c)
-	// The metadata can name a coordinator before that broker has loaded its groups. A consumer
-	// then repeats the heartbeat, but franz-go does not repeat a raw request. m.ctx ends the loop.
-	notReady := []int16{kerr.NotCoordinator.Code, kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code}
-	for err == nil && slices.Contains(notReady, resp.ErrorCode) {
-		resp, err = req.RequestWith(m.ctx, m.c)
-	}
-	if err != nil || resp.ErrorCode != 0 {
-		m.t.Fatalf("%+v, %v", resp, err)
+	if _, err := clustertest.AskCoordinator(m.t, m.c, "g", req); err != nil {
+		m.t.Fatal(err)
 	}
 }
 

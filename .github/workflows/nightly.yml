@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [race, test-long, fuzz, explore, simulate, compat, days, connect, twin, vulncheck, release]
+        target: [race, test-long, test-repeat, fuzz, explore, simulate, compat, days, connect, twin, vulncheck, release]
     steps:
       - uses: actions/checkout@v7
         with:

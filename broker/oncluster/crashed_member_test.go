@@ -1,14 +1,13 @@
 package oncluster
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,23 +36,14 @@ func joinAs(t *testing.T, c *clustertest.Cluster, kind, memberID string) *kgo.Cl
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: topics}},
 		}}
 	}
-	// A coordinator that is still loading rejects the first attempts.
-	c.Eventually("the join of "+memberID, func() error {
-		coordinator := client.Broker(int(kadm.NewClient(client).FindGroupCoordinators(t.Context(), "g")["g"].NodeID))
-		resp, err := coordinator.Request(t.Context(), req)
-		switch resp := resp.(type) {
-		case *kmsg.JoinGroupResponse:
-			req.(*kmsg.JoinGroupRequest).MemberID = resp.MemberID // for the attempt after MEMBER_ID_REQUIRED
-			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		case *kmsg.ConsumerGroupHeartbeatResponse:
-			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		case *kmsg.ShareGroupHeartbeatResponse:
-			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		case *kmsg.StreamsGroupHeartbeatResponse:
-			return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		}
-		return err
-	})
+	resp, err := clustertest.AskCoordinator(t, client, "g", req)
+	if errors.Is(err, kerr.MemberIDRequired) {
+		req.(*kmsg.JoinGroupRequest).MemberID = resp.(*kmsg.JoinGroupResponse).MemberID
+		_, err = clustertest.AskCoordinator(t, client, "g", req)
+	}
+	if err != nil {
+		t.Fatalf("the join of %s: %v", memberID, err)
+	}
 	return client
 }
 

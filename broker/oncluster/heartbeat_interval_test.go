@@ -28,11 +28,11 @@ func TestHeartbeatIntervalOfEachClient(t *testing.T) {
 			join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			join.Group, join.MemberID, join.RebalanceTimeoutMillis = "g", "m", 60_000
 			join.SubscribedTopicNames, join.Topics = []string{"orders"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-			resp, err := join.RequestWith(t.Context(), c.Client(kgo.SoftwareNameAndVersion(tc.software, "1")))
-			if err != nil || resp.ErrorCode != 0 {
-				t.Fatalf("%+v, %v", resp, err)
+			resp, err := clustertest.AskCoordinator(t, c.Client(kgo.SoftwareNameAndVersion(tc.software, "1")), "g", join)
+			if err != nil {
+				t.Fatal(err)
 			}
-			if got := time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond; got != tc.want {
+			if got := time.Duration(resp.(*kmsg.ConsumerGroupHeartbeatResponse).HeartbeatIntervalMillis) * time.Millisecond; got != tc.want {
 				t.Errorf("the interval is %v, want %v", got, tc.want)
 			}
 		})

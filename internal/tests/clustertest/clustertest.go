@@ -5,6 +5,7 @@
 //	node.go         a running node and its parts; standalone nodes
 //	topics.go       CreateTopic, Produce, Read and AwaitISR
 //	machine.go      connections, Kafka clients and HTTP clients; admin.go does what gregor's commands do
+//	coordinator.go  single requests to a group's coordinator
 //	await.go        waiting for a condition; log.go waits for log lines
 package clustertest
 

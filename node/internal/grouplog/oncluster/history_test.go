@@ -45,7 +45,6 @@ func TestHistoryOfEachKindOfGroup(t *testing.T) {
 		c.AwaitLine(`"group":"classic","member":"reader-.*"from":"192.0.2.200","reason":"joined: .+"members":1,"took":3\d\d\d,.*a group rebalanced`)
 
 		// These members join, and are never heard of again.
-		coordinator := client.Broker(int(admin.FindGroupCoordinators(ctx, "classic")["classic"].NodeID))
 		topics := []string{"orders"}
 		for _, req := range []kmsg.Request{
 			&kmsg.ConsumerGroupHeartbeatRequest{Group: "consumer", MemberID: "m", SubscribedTopicNames: topics, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}},
@@ -54,7 +53,7 @@ func TestHistoryOfEachKindOfGroup(t *testing.T) {
 				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: topics}},
 			}},
 		} {
-			must(coordinator.Request(ctx, req))
+			must(clustertest.AskCoordinator(t, client, "classic", req))
 		}
 		for _, group := range []string{"consumer", "share", "streams"} {
 			c.AwaitLine(`"group":"` + group + `","member":"m","client_id":"app".*session timeout \(45s\).*evicted a member`)

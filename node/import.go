@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
@@ -52,10 +53,10 @@ func Bequeath(v *config.Values, clusterID string, state *kraft.State) error {
 		return err
 	}
 	name := importedMetadataFile(v)
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+	if err := filemode.MakeLogDir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.PrivateFile)
 	if err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ for binary in gregor-linux-*64; do
 	serves "the Debian package" gregor --volume "$dist:/dist:ro" debian:stable sh -ec '
 		dpkg --install /dist/gregor_*_"$0".deb
 		cmp /usr/bin/gregor "/dist/gregor-linux-$0"
+		test "$(stat -c %U:%G:%a /etc/gregor/server.properties)" = root:gregor:640
 		exec setpriv --reuid gregor --regid gregor --init-groups $(sed -n "s/^ExecStart=//p" /usr/lib/systemd/system/gregor.service)' "$arch"
 done
 

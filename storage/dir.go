@@ -167,7 +167,7 @@ func makeLogDir(fsys vfs.FS, dir string) error {
 		_ = fsys.SyncDir(path.Dir(path.Clean(dir)))
 		return nil
 	}
-	if err := fsys.MkdirAll(dir); err != nil {
+	if err := vfs.MakeLogDir(fsys, dir); err != nil {
 		return err
 	}
 	for _, d := range made {

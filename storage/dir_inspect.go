@@ -96,7 +96,7 @@ func Claim(files vfs.FS, dir string) (io.Closer, error) {
 
 // Lock locks a directory for this process, and makes it if need be.
 func Lock(files vfs.FS, dir string) (io.Closer, error) {
-	if err := files.MkdirAll(dir); err != nil {
+	if err := vfs.MakeLogDir(files, dir); err != nil {
 		return nil, err
 	}
 	return files.Lock(path.Join(dir, lockFile))

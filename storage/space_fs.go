@@ -76,6 +76,10 @@ func (f *spaceFS) MkdirAll(name string) error {
 	return f.of(name).try(func() error { return f.FS.MkdirAll(name) })
 }
 
+func (f *spaceFS) MakeLogDir(name string) error {
+	return f.of(name).try(func() error { return vfs.MakeLogDir(f.FS, name) })
+}
+
 func (f *spaceFS) Rename(oldName, newName string) error {
 	return f.of(newName).try(func() error { return f.FS.Rename(oldName, newName) })
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
@@ -40,7 +41,7 @@ func (d *devCluster) prepareSecurity() error {
 		return err
 	}
 	d.caFile, d.clientCertFile = filepath.Join(d.dir.path, "ca.pem"), filepath.Join(d.dir.path, "client.pem")
-	return errors.Join(os.WriteFile(d.caFile, d.security.Authority.PEM, 0o600), os.WriteFile(d.clientCertFile, append(cert, key...), 0o600))
+	return errors.Join(os.WriteFile(d.caFile, d.security.Authority.PEM, filemode.PrivateFile), os.WriteFile(d.clientCertFile, append(cert, key...), filemode.PrivateFile))
 }
 
 // secured applies --tls, --user and --acls to the listeners of the settings. The new settings come first, so that --override wins.

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/cmd/migrate"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -105,14 +106,14 @@ func reportKeys(out io.Writer, warnings []config.Warning) {
 
 // newTarget is the configuration of Kafka with the new directories behind it: of two lines for a key the later one counts.
 func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
-	t := migrate.Target{Mode: 0o644}
+	t := migrate.Target{Mode: filemode.PrivateFile}
 	var text string
 	if a.file != "" {
 		info, err := os.Stat(a.file)
 		if err != nil {
 			return t, err
 		}
-		t.Mode = info.Mode().Perm() | 0o600
+		t.Mode = filemode.OfCopy(info.Mode())
 		if text, err = readText(a.file); err != nil {
 			return t, err
 		}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 const serverStart = "kafka-server-start"
@@ -43,10 +45,10 @@ func startDaemon(out io.Writer, args []string) error {
 		return err
 	}
 	dir := cmp.Or(os.Getenv("LOG_DIR"), "logs")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, filemode.Dir); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(dir, "kafkaServer.out"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	log, err := os.OpenFile(filepath.Join(dir, "kafkaServer.out"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, filemode.File)
 	if err != nil {
 		return err
 	}

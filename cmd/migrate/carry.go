@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -34,12 +35,6 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 			continue
 		}
 		if err := storage.BeginImport(vfs.OS{}, m.To); err != nil {
-			return err
-		}
-		// Who may not look into Kafka's directory may not look into this one either.
-		if info, err := os.Stat(m.From); err != nil {
-			return err
-		} else if err := os.Chmod(m.To, info.Mode().Perm()); err != nil {
 			return err
 		}
 		if m.Logs != nil {
@@ -82,7 +77,7 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 
 func carryLog(ctx context.Context, c *transfer.Copier, m *Move, l *storage.ForeignLog) error {
 	from, to := filepath.Join(m.From, l.String()), filepath.Join(m.To, l.String())
-	if err := os.Mkdir(to, 0o755); err != nil {
+	if err := os.Mkdir(to, filemode.Dir); err != nil {
 		return err
 	}
 	for _, f := range l.Files {

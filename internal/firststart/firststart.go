@@ -5,6 +5,8 @@ package firststart
 import (
 	"os"
 	"path/filepath"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 // Mode is the name of the option that was given.
@@ -23,9 +25,9 @@ func file(dir string) string { return filepath.Join(dir, "gregor.first-start") }
 func Write(dir string, standalone, noInitialControllers bool) error {
 	switch {
 	case standalone:
-		return os.WriteFile(file(dir), []byte(Standalone), 0o644)
+		return os.WriteFile(file(dir), []byte(Standalone), filemode.File)
 	case noInitialControllers:
-		return os.WriteFile(file(dir), []byte(NoInitialControllers), 0o644)
+		return os.WriteFile(file(dir), []byte(NoInitialControllers), filemode.File)
 	}
 	return nil
 }

@@ -201,6 +201,7 @@ var layers = map[string]layer{
 	"internal/uploadbody":    {},
 	"internal/aclcheck":      {third: []string{kmsg}},
 	"internal/admincall":     {},
+	"internal/filemode":      {},
 	"internal/firststart":    {},
 	"internal/keptport":      {},
 	"internal/defaultport":   {},

@@ -35,6 +35,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
@@ -195,12 +196,12 @@ func awaitReady(ctx context.Context, server *embed.Etcd, others *contacts) (err 
 
 // occupy makes the server's directory ready for it.
 func (o *Options) occupy() error {
-	// What is in here can contain secrets; etcd would make it so too, and
-	// warns of a directory that is not.
-	if err := os.MkdirAll(filepath.Dir(o.Dir), 0o755); err != nil {
+	// By default, the parent is the first log directory, which storage may not have created yet.
+	if err := filemode.MakeLogDir(filepath.Dir(o.Dir)); err != nil {
 		return fmt.Errorf("etcd: %w", err)
 	}
-	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+	// The metadata has secrets, and etcd warns of a directory that is not private.
+	if err := os.MkdirAll(o.Dir, filemode.PrivateDir); err != nil {
 		return fmt.Errorf("etcd: %w", err)
 	}
 	if o.Claim != nil {

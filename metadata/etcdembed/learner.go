@@ -14,6 +14,7 @@ import (
 	servererrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
 	"go.uber.org/zap"
 
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
@@ -88,7 +89,7 @@ func markJoining(o *Options) error {
 	if !o.Join {
 		return nil
 	}
-	return errors.Join(os.MkdirAll(etcd.MemberDir(o.Dir), 0o700), os.WriteFile(joiningFile(o.Dir), nil, 0o600))
+	return errors.Join(os.MkdirAll(etcd.MemberDir(o.Dir), filemode.PrivateDir), os.WriteFile(joiningFile(o.Dir), nil, filemode.PrivateFile))
 }
 
 // discardRemovedLearner lets a member begin again that stopped while it joined, and lost its place

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -36,7 +37,7 @@ func location(dir, address string) string {
 // void after a reboot.
 func noteLocation(o *Options) {
 	if address := o.Members[o.Name]; address != "" {
-		if err := os.WriteFile(locationFile(o.Dir), []byte(location(o.Dir, address)), 0o600); err != nil {
+		if err := os.WriteFile(locationFile(o.Dir), []byte(location(o.Dir, address)), filemode.PrivateFile); err != nil {
 			o.Log.Debug().Err(err).Msg("cannot note the location of the metadata; at a new address, this controller will count as a copy")
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -20,7 +21,7 @@ type privateFiles struct {
 
 // Create implements vfs.FS for a file that does not exist.
 func (p privateFiles) Create(name string) (vfs.File, error) {
-	err := p.create(name, 0o600, 0o040, func(mode fs.FileMode) error {
+	err := p.create(name, filemode.PrivateFile, 0o040, func(mode fs.FileMode) error {
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 		if err != nil {
 			return err
@@ -41,7 +42,7 @@ func (p privateFiles) MkdirAll(name string) error {
 	if err := p.MkdirAll(filepath.Dir(name)); err != nil {
 		return err
 	}
-	if err := p.create(name, 0o700, 0o070|fs.ModeSetgid, func(mode fs.FileMode) error { return os.Mkdir(name, mode.Perm()) }); !errors.Is(err, fs.ErrExist) {
+	if err := p.create(name, filemode.PrivateDir, 0o070|fs.ModeSetgid, func(mode fs.FileMode) error { return os.Mkdir(name, mode.Perm()) }); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil // another broker was faster

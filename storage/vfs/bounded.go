@@ -130,6 +130,10 @@ func (b *bounded) RemoveAll(name string) error {
 
 func (b *bounded) MkdirAll(name string) error { return within(b.of(name).changes, b.FS.MkdirAll, name) }
 
+func (b *bounded) MakeLogDir(name string) error {
+	return within(b.of(name).changes, func(name string) error { return MakeLogDir(b.FS, name) }, name)
+}
+
 func (b *bounded) SyncDir(dir string) error { return within(b.of(dir).changes, b.FS.SyncDir, dir) }
 
 func (b *bounded) Rename(oldName, newName string) error {

@@ -182,6 +182,14 @@ func (f *Faulty) MkdirAll(name string) error {
 	return f.fs.MkdirAll(name)
 }
 
+// MakeLogDir serves the function MakeLogDir.
+func (f *Faulty) MakeLogDir(name string) error {
+	if err := f.err(OpMkdir, name); err != nil {
+		return err
+	}
+	return MakeLogDir(f.fs, name)
+}
+
 // List implements FS.
 func (f *Faulty) List(dir string) ([]Info, error) {
 	if err := f.err(OpList, dir); err != nil {

@@ -6,13 +6,15 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 // openFile turns the access time off. With the usual mount option relatime, each read that follows an append would write the inode.
 func openFile(name string, flag int) (*os.File, error) {
-	f, err := os.OpenFile(name, flag|unix.O_NOATIME, 0o644)
+	f, err := os.OpenFile(name, flag|unix.O_NOATIME, filemode.File)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL) { // only a file's owner may do that
-		return os.OpenFile(name, flag, 0o644)
+		return os.OpenFile(name, flag, filemode.File)
 	}
 	return f, err
 }

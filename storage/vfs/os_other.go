@@ -6,9 +6,11 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
-func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, 0o644) }
+func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, filemode.File) }
 
 func syncFile(fd uintptr) error { return unix.Fsync(int(fd)) }
 

@@ -42,6 +42,9 @@ func (p *Patient) Close() error {
 	return nil
 }
 
+// MakeLogDir serves the function MakeLogDir.
+func (p *Patient) MakeLogDir(name string) error { return MakeLogDir(p.FS, name) }
+
 // lend gives up a descriptor for who asks next, which is nearly always the caller.
 func (p *Patient) lend() bool {
 	p.mu.Lock()

@@ -91,6 +91,15 @@ type Info struct {
 // FileID identifies a file or a directory on the machine.
 type FileID struct{ Device, Inode uint64 }
 
+// MakeLogDir is MkdirAll for a log directory, to which only its owner gets access if it is new. An FS that wraps another FS must
+// pass the call on, in a method named MakeLogDir.
+func MakeLogDir(fsys FS, name string) error {
+	if private, ok := fsys.(interface{ MakeLogDir(name string) error }); ok {
+		return private.MakeLogDir(name)
+	}
+	return fsys.MkdirAll(name)
+}
+
 // DropCache makes later reads of a file return what the disk holds, or what is still going to be written to it. After a failed
 // fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process, and the next fsync succeeds
 // without writing them. DropCache does nothing on other operating systems. A File that wraps another File must pass the call on, in

@@ -13,6 +13,9 @@ func (v Volatile) Open(name string) (File, error) { return volatile(v.FS.Open(na
 // OpenOrCreate implements FS.
 func (v Volatile) OpenOrCreate(name string) (File, error) { return volatile(v.FS.OpenOrCreate(name)) }
 
+// MakeLogDir serves the function MakeLogDir.
+func (v Volatile) MakeLogDir(name string) error { return MakeLogDir(v.FS, name) }
+
 // SyncDir implements FS.
 func (Volatile) SyncDir(string) error { return nil }
 

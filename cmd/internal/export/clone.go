@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -83,7 +84,7 @@ func (e *exporter) cloneDirectory(ctx context.Context, d directory) error {
 
 // cloneFiles links all segments. Recovery copies a linked segment before it cuts it, and completeLog copies those that Kafka could change.
 func (e *exporter) cloneFiles(ctx context.Context, from, to string, files []vfs.Info) error {
-	if err := os.Mkdir(to, 0o755); err != nil {
+	if err := os.Mkdir(to, filemode.Dir); err != nil {
 		return err
 	}
 	links := e.links(from, to)

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 // Options describe a node and its export.
@@ -127,7 +128,7 @@ func Prepare(ctx context.Context, o Options) error {
 		if err != nil {
 			return nothingWritten(err)
 		}
-		if err := os.MkdirAll(e.Reports, 0o700); err != nil {
+		if err := os.MkdirAll(e.Reports, filemode.PrivateDir); err != nil {
 			return nothingWritten(err)
 		}
 		if err := e.clone(ctx, r); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -55,7 +56,7 @@ func writePrivate(name string, data []byte) error {
 	if err := os.RemoveAll(name + tmpSuffix); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(name+tmpSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(name+tmpSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.PrivateFile)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -168,9 +169,9 @@ func writeCheckpoints(dir string, logs []replica) error {
 				lines = append(lines, fmt.Sprintln(l.Topic, l.Partition, offset(l)))
 			}
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, "0\n%d\n%s", len(lines), strings.Join(lines, "")), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, "0\n%d\n%s", len(lines), strings.Join(lines, "")), filemode.File); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, ".kafka_cleanshutdown"), []byte(`{"version":0,"brokerEpoch":-1}`), 0o644)
+	return os.WriteFile(filepath.Join(dir, ".kafka_cleanshutdown"), []byte(`{"version":0,"brokerEpoch":-1}`), filemode.File)
 }

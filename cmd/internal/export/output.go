@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -144,27 +145,10 @@ func (e *exporter) mark(id string) error {
 	return nil
 }
 
-// create makes the output at least as private as gregor's directory.
-func (d directory) create() error {
-	if err := os.MkdirAll(d.To, 0o755); err != nil {
-		return err
-	}
-	from, err1 := os.Stat(transfer.Existing(d.From))
-	to, err2 := os.Stat(d.To)
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	denied := 0o077 &^ from.Mode()
-	if to.Mode()&denied == 0 {
-		return nil
-	}
-	return os.Chmod(d.To, to.Mode()&^denied)
-}
-
 // beginOutputs leaves only a marker in each output.
 func (e *exporter) beginOutputs() error {
 	for _, d := range e.dirs {
-		if err := d.create(); err != nil {
+		if err := filemode.MakeLogDir(d.To); err != nil {
 			return err
 		}
 	}
@@ -239,7 +223,7 @@ func (e *exporter) metadataOutput() string {
 
 func (e *exporter) writeSnapshot(p *plan) error {
 	dir := filepath.Join(e.metadataOutput(), kraftDir)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, filemode.PrivateDir)); err != nil {
 		return err
 	}
 	snapshot, at := p.state.Snapshot()

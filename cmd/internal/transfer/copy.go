@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 // Copier copies files, one after the other.
@@ -20,7 +22,7 @@ type Copier struct {
 // copyStep is how much is copied between two looks whether to go on.
 const copyStep = 64 << 20
 
-// Copy creates a file with the content, the permissions and the modification time of another file.
+// Copy creates a file with the content and the modification time of another file.
 func (c *Copier) Copy(ctx context.Context, source, target string) error {
 	from, err := os.Open(source)
 	if err != nil {
@@ -31,7 +33,7 @@ func (c *Copier) Copy(ctx context.Context, source, target string) error {
 	if err != nil {
 		return err
 	}
-	to, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm()|0o600)
+	to, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.OfCopy(info.Mode()))
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/retry"
@@ -83,7 +84,7 @@ func WriteFirst(dir string, users []auth.ScramUser) error {
 	}
 	path := filepath.Join(dir, FirstFile)
 	// Who reads a credential can try passwords, so only this user may.
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.PrivateFile)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 const (
@@ -120,7 +121,7 @@ func replace(path string, text []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), filemode.PrivateDir); err != nil {
 		return err
 	}
 	temp, err := os.CreateTemp(filepath.Dir(path), ".clusters-*")

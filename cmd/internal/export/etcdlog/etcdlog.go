@@ -21,6 +21,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 // End is the position of a member's last log entry.
@@ -77,7 +79,7 @@ func copyDatabase(from, to string) error {
 		return err
 	}
 	defer db.Close()
-	return db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(to, 0o600) })
+	return db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(to, filemode.PrivateFile) })
 }
 
 func entriesAfter(dir string, applied End) ([]*raftpb.Entry, error) {

@@ -342,7 +342,7 @@ connect: build
 twin: build
 	cd compat-tests && GREGOR_BIN=$(CURDIR)/bin/gregor $(GO) run ./twin -seed 0 -requests 200000 $(TWINFLAGS)
 
-## up: three brokers in containers, on ports 9092, 9192 and 9292
+## up: three brokers in containers, on ports 9092, 9192 and 9292 of 127.0.0.1
 up:
 	docker compose up --build --detach --wait
 

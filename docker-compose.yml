@@ -1,8 +1,8 @@
 # Three brokers, each of them a controller too: clients on this machine reach
-# them at localhost:9092, :9192 and :9292, containers of this project at
+# them at 127.0.0.1:9092, :9192 and :9292, containers of this project at
 # gregor-1:19092, gregor-2:19092 and gregor-3:19092. One at a time may be down.
-# Containers find the schema registry at gregor-1:8081. For this machine, add "8081:8081"
-# to the ports of gregor-1.
+# Containers find the schema registry at gregor-1:8081. For this machine, add
+# "127.0.0.1:8081:8081" to the ports of gregor-1.
 x-gregor: &gregor
   build: .
   restart: unless-stopped
@@ -22,12 +22,12 @@ services:
     <<: *gregor
     hostname: gregor-1
     ports:
-      - "9092:9092"
+      - "127.0.0.1:9092:9092"
       - "127.0.0.1:9644:9644"
     environment:
       <<: *environment
       KAFKA_NODE_ID: 1
-      KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,DOCKER://gregor-1:19092
+      KAFKA_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,DOCKER://gregor-1:19092
     volumes:
       - data-1:/var/lib/kafka/data
 
@@ -35,12 +35,12 @@ services:
     <<: *gregor
     hostname: gregor-2
     ports:
-      - "9192:9092"
+      - "127.0.0.1:9192:9092"
       - "127.0.0.1:9744:9644"
     environment:
       <<: *environment
       KAFKA_NODE_ID: 2
-      KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9192,DOCKER://gregor-2:19092
+      KAFKA_ADVERTISED_LISTENERS: HOST://127.0.0.1:9192,DOCKER://gregor-2:19092
     volumes:
       - data-2:/var/lib/kafka/data
 
@@ -48,12 +48,12 @@ services:
     <<: *gregor
     hostname: gregor-3
     ports:
-      - "9292:9092"
+      - "127.0.0.1:9292:9092"
       - "127.0.0.1:9844:9644"
     environment:
       <<: *environment
       KAFKA_NODE_ID: 3
-      KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9292,DOCKER://gregor-3:19092
+      KAFKA_ADVERTISED_LISTENERS: HOST://127.0.0.1:9292,DOCKER://gregor-3:19092
     volumes:
       - data-3:/var/lib/kafka/data
 

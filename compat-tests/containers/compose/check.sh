@@ -47,3 +47,11 @@ created() { own exec -T gregor-1 /gregor kafka-topics --bootstrap-server gregor-
 await 90 created
 in_sync() { own exec -T gregor-1 /gregor kafka-topics --bootstrap-server gregor-3:19092 --describe --topic orders | grep -qE 'Isr: [0-9],[0-9],[0-9]'; }
 await 60 in_sync
+"$GREGOR_BIN" produce orders from-the-host -b 127.0.0.1:9192
+[ "$(own port gregor-1 9092)" = 127.0.0.1:9092 ]
+
+# The secured file has no passwords of its own.
+secured() { env "$@" docker-compose -f "$repo/docker-compose.yml" -f "$repo/release/docker-compose.secured.yml" config 2>&1; }
+[[ $(secured ADMIN_PASSWORD=one NODE_PASSWORD=two) == *'user_admin="one"'* ]]
+[[ $(secured ADMIN_PASSWORD= NODE_PASSWORD=two) == *'password of admin'* ]]
+[[ $(secured ADMIN_PASSWORD=one NODE_PASSWORD=) == *'password of the nodes'* ]]

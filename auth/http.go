@@ -21,7 +21,7 @@ type HTTPAction int
 
 // The actions. Probes and /metrics never need a login, and have none.
 const (
-	// UseAPI is the least that any request to the schema registry, /follow or /test does, such as reading a schema.
+	// UseAPI is the least that any request to the schema registry, /follow or /test does, such as asking for the registry's version.
 	UseAPI HTTPAction = iota
 	// ChangeSchemas registers or deletes schemas, or changes their settings.
 	ChangeSchemas
@@ -41,6 +41,10 @@ const (
 	ReadProtectedMetrics
 	// ChangeBucket makes the cluster the one that writes to its bucket, or brings a topic back from there.
 	ChangeBucket
+	// ReadSchemas reads schemas, their settings or encrypted keys.
+	ReadSchemas
+	// ReadMetricsWithNames reads metrics that name topics, groups and clients, where the configuration does not say who may.
+	ReadMetricsWithNames
 )
 
 // HTTPOrigin says where a request comes from.
@@ -69,8 +73,10 @@ func (p HTTPPolicy) NeedsLogin(action HTTPAction, from HTTPOrigin) bool {
 	switch action {
 	case UseAPI:
 		return !kafkaServes && p.Authorizes
-	case ChangeSchemas, ControlTests:
+	case ReadSchemas, ChangeSchemas, ControlTests:
 		return !kafkaServes && (p.Authorizes || p.Authenticates)
+	case ReadMetricsWithNames: // They also name what ACLs hide from User:ANONYMOUS.
+		return p.Authorizes || !kafkaServes && p.Authenticates
 	case ChangeEncryptionKeys:
 		return !kafkaServes
 	case UseConsole:

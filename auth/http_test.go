@@ -36,6 +36,9 @@ func TestNeedsLogin(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+		if c.policy.NeedsLogin(ReadSchemas, c.from) != c.policy.NeedsLogin(ChangeSchemas, c.from) {
+			t.Errorf("%s: reading schemas is not protected as changing them is", name)
+		}
 		if c.policy.NeedsLogin(ChangeBucket, c.from) != c.policy.NeedsLogin(ChangeLink, c.from) {
 			t.Errorf("%s: the bucket is not protected as a link is", name)
 		}

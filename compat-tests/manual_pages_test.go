@@ -109,12 +109,13 @@ func productionScript(t *testing.T, dir string, ports productionPorts) string {
 	var healthy string
 	for _, n := range []string{"1", "2", "3"} {
 		script += onMachine(n, "mkdir /etc/gregor\n"+step("Install the package")+
-			"cat > /etc/gregor/server.properties <<'END'\n"+fencedBlocks(t, "production.md", "properties")[0]+"END\n"+
+			"cat > /etc/gregor/server.properties <<'END'\n"+fencedBlocks(t, "production.md", "properties")[0]+
+			"http.metrics.login.required=true\nEND\n"+ // the default of the page's address, which is on loopback here
 			"systemctl() { gregor start /etc/gregor/server.properties & }\n"+step("Format and start"))
 		healthy += onMachine(n, "until gregor health /etc/gregor/server.properties 2>/dev/null; do sleep 0.2; done\n")
 	}
 	return "unset KAFKA_HTTP_ADDRESS KAFKA_SCHEMA_REGISTRY_ADDRESS\n" + script + healthy +
-		ports.onLocalhost(step("Connect the first client"), "") + onMachine("1", step("Back up the metadata")) +
+		ports.onLocalhost(step("Connect the first client")+step("Connect Prometheus"), "") + onMachine("1", step("Back up the metadata")) +
 		"gregor metadata status --from metadata.backup\n"
 }
 
@@ -182,6 +183,16 @@ func TestProductionPage(t *testing.T) {
 		body, err := io.ReadAll(resp.Body)
 		if err := errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode != want {
 			t.Errorf("registering a schema: got %d, want %d: %s, %v", resp.StatusCode, want, body, err)
+		}
+	}
+	prometheus := "prometheus:" + strings.TrimSpace(readFile(t, filepath.Join(dir, "prometheus-password"))) + "@"
+	for user, want := range map[string]int{"": http.StatusUnauthorized, "shop:" + shopPassword + "@": http.StatusForbidden, prometheus: http.StatusOK} {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("https://%slocalhost:%s3/metrics/kafka", user, ports["9644"]), http.NoBody)
+		harness.Must(t, err)
+		resp, err := web.Do(req)
+		harness.Must(t, err)
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("scraping /metrics/kafka: got %d, want %d", resp.StatusCode, want)
 		}
 	}
 }

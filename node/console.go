@@ -23,16 +23,9 @@ import (
 
 // console makes the pages under /ui.
 func (n *Node) console(o *Options) *console.Site {
-	links := o.Config.String("console.login.link")
 	policy := func() console.Policy {
-		p := console.Policy{HTTPPolicy: n.gate.Policy()}
-		switch {
-		case links == "off":
-			p.Links = console.NoLinks
-		case links == "auto" && (p.Authenticates || p.Authorizes):
-			p.Links = console.LinksFromThisMachine
-		}
-		return p
+		p := n.gate.Policy()
+		return console.Policy{HTTPPolicy: p, Links: loginLinkReach(o.Config.String("console.login.link"), p)}
 	}
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
@@ -50,6 +43,17 @@ func (n *Node) console(o *Options) *console.Site {
 			return console.TopicDefaults{MinInSync: o.Config.Int("min.insync.replicas"), Cleanup: strings.Join(o.Config.List("log.cleanup.policy"), ",")}
 		},
 	})
+}
+
+// loginLinkReach applies console.login.link. A link makes a reader of the log a super user, so a secured broker has none by default.
+func loginLinkReach(setting string, p auth.HTTPPolicy) console.LinkReach {
+	switch secured := p.Authenticates || p.Authorizes; {
+	case setting == "off", setting == "" && secured:
+		return console.NoLinks
+	case setting == "auto" && secured:
+		return console.LinksFromThisMachine
+	}
+	return console.LinksFromAnywhere
 }
 
 func (n *Node) describesCluster(who console.Viewer) bool {

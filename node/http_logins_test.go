@@ -41,7 +41,7 @@ func TestHTTPFollowsDynamicClientAuth(t *testing.T) {
 }
 
 // Logs are collected, and read by people who are no operators.
-func TestLinkFromTheLogServesOnlyThisMachineOfASecuredBroker(t *testing.T) {
+func TestSecuredBrokerHasNoLinkFromTheLogByDefault(t *testing.T) {
 	t.Parallel()
 	const (
 		given, refused = http.StatusSeeOther, http.StatusForbidden
@@ -51,11 +51,13 @@ func TestLinkFromTheLogServesOnlyThisMachineOfASecuredBroker(t *testing.T) {
 		lines           []string
 		here, elsewhere int
 	}{
-		"logins":         {nil, given, refused},
-		"access control": {[]string{noLogins, "authorizer.class.name=" + access.StandardAuthorizer}, given, refused},
-		"not secured":    {[]string{noLogins}, given, given},
-		"on":             {[]string{"console.login.link=on"}, given, given},
-		"off":            {[]string{noLogins, "console.login.link=off"}, refused, refused},
+		"logins":            {nil, refused, refused},
+		"access control":    {[]string{noLogins, "authorizer.class.name=" + access.StandardAuthorizer}, refused, refused},
+		"auto":              {[]string{"console.login.link=auto"}, given, refused},
+		"auto, not secured": {[]string{noLogins, "console.login.link=auto"}, given, given},
+		"not secured":       {[]string{noLogins}, given, given},
+		"on":                {[]string{"console.login.link=on"}, given, given},
+		"off":               {[]string{noLogins, "console.login.link=off"}, refused, refused},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 			site := startWithLogin(t, cluster, c.lines...).Parts().Admin
@@ -70,38 +72,44 @@ func TestLinkFromTheLogServesOnlyThisMachineOfASecuredBroker(t *testing.T) {
 	}
 }
 
-func TestChangesOfSchemasNeedALogin(t *testing.T) {
+func TestSchemasNeedALoginWhereKafkaDoes(t *testing.T) {
 	t.Parallel()
-	const schema = `{"schema":"\"int\""}`
+	const (
+		schema         = `{"schema":"\"int\""}`
+		anonymousReads = "schema.registry.allow.anonymous.reads=true"
+	)
 	for name, c := range map[string]struct {
-		line      string
-		anonymous int
+		lines               []string
+		probe, read, change int
 	}{
-		"logins":             {"testing.enable=false", http.StatusUnauthorized},
-		"kept open":          {node.AnonymousChanges + "=true", http.StatusOK},
-		"a listener without": {"listeners=CLIENTS://127.0.0.1:0,LOCAL://127.0.0.1:0", http.StatusOK},
+		"logins":             {nil, 200, 401, 401},
+		"reads kept open":    {[]string{anonymousReads}, 200, 200, 401},
+		"changes kept open":  {[]string{node.AnonymousChanges + "=true"}, 200, 200, 200},
+		"a listener without": {[]string{"listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0"}, 200, 200, 200},
+		"an authorizer":      {[]string{anonymousReads, "authorizer.class.name=" + access.StandardAuthorizer, "super.users=User:alice"}, 401, 401, 401},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			registry := startWithLogin(t, cluster, withRegistry, c.line).SchemaRegistryURL()
-			if status := sendAs(t, cluster, "", http.MethodPost, registry+"/subjects/s/versions", schema); status != c.anonymous {
-				t.Errorf("registering: %d", status)
-			}
-			if c.anonymous == http.StatusOK {
-				return
-			}
-			for _, c := range []struct {
+			registry := startWithLogin(t, cluster, append(c.lines, withRegistry)...).SchemaRegistryURL()
+			for _, r := range []struct {
 				user, method, path, body string
 				want                     int
 			}{
 				{"alice", "POST", "/subjects/s/versions", schema, 200},
-				{"", "GET", "/schemas/ids/1", "", 200},
-				{"", "POST", "/subjects/s", schema, 200},
-				{"", "PUT", "/config", `{"compatibility":"NONE"}`, 401},
-				{"", "PUT", "/mode", `{"mode":"READONLY"}`, 401},
-				{"", "DELETE", "/subjects/s", "", 401},
+				{"alice", "GET", "/schemas/ids/1", "", 200},
+				{"", "GET", "/", "", c.probe},
+				{"", "GET", "/v1/metadata/id", "", c.probe},
+				{"", "GET", "/schemas", "", c.read},
+				{"", "GET", "/schemas/ids/1", "", c.read},
+				{"", "GET", "/config", "", c.read},
+				{"", "GET", "/dek-registry/v1/keks", "", c.read},
+				{"", "POST", "/subjects/s", schema, c.read},
+				{"", "POST", "/subjects/other/versions", schema, c.change},
+				{"", "DELETE", "/subjects/s", "", c.change},
+				{"", "PUT", "/config", `{"compatibility":"NONE"}`, c.change},
+				{"", "PUT", "/mode", `{"mode":"READONLY"}`, c.change},
 			} {
-				if status := sendAs(t, cluster, c.user, c.method, registry+c.path, c.body); status != c.want {
-					t.Errorf("%+v: %d", c, status)
+				if status := sendAs(t, cluster, r.user, r.method, registry+r.path, r.body); status != r.want {
+					t.Errorf("%+v: %d", r, status)
 				}
 			}
 		})

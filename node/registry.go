@@ -58,9 +58,9 @@ func (n *Node) newRegistry(o Options) error {
 			},
 		},
 		MaxRecordBytes: func() int { return schemaRecordBytes(v, image()) }, MemoryLimit: o.MemoryLimit, Incidents: n.incidents,
-		AnonymousChanges: v.Bool(anonymousChanges),
-		DefaultLevel:     registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
-		Formats:          formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
+		AnonymousReads: v.Bool("schema.registry.allow.anonymous.reads"), AnonymousChanges: v.Bool(anonymousChanges),
+		DefaultLevel: registry.Level(strings.ToUpper(v.String("schema.compatibility.level"))),
+		Formats:      formats, Gate: n.gate, Version: o.Version, ClusterID: func() string { return n.clusterID }, Log: n.log,
 	})
 	n.validation = n.newValidation(&o)
 	n.onClose(closeSchemas, func() {

@@ -55,9 +55,9 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 		bound = append(bound, l.Address())
 	}
 	return adminhttp.Guards{
-		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: v.Bool(httpTLSRequired), Log: n.log,
+		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: n.requiresHTTPS(v), Log: n.log,
 		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker, Bound: bound},
-		MetricsLoginRequired: v.Bool(metricsLoginRequired), SuperUsers: adminhttp.SuperUsers(v.String("super.users")),
+		MetricsLoginRequired: optionalBool(v, metricsLoginRequired), SuperUsers: adminhttp.SuperUsers(v.String("super.users")),
 		LocalTests: n.launcher != nil,
 	}
 }

@@ -89,3 +89,19 @@ func (n *Node) clearHTTP(v *config.Values) func(remote net.Addr) bool {
 	}
 	return func(remote net.Addr) bool { return adminhttp.Loopback(remote.String()) }
 }
+
+// requiresHTTPS is http.tls.required. By default, http.address takes a password without TLS only where the schema registry does.
+func (n *Node) requiresHTTPS(v *config.Values) bool {
+	if required := optionalBool(v, httpTLSRequired); required != nil {
+		return *required
+	}
+	return n.clearHTTP(v) != nil
+}
+
+// optionalBool returns nil if a setting without a fixed default is not set.
+func optionalBool(v *config.Values, key string) *bool {
+	if _, set := v.Lookup(key); !set {
+		return nil
+	}
+	return new(v.Bool(key))
+}

@@ -135,7 +135,7 @@ func (g *Gate) Identify(r *http.Request) (Client, error) { return g.Authenticate
 
 // Authenticate says who sent a request: the user whose password (HTTP Basic) or bearer token it has, or else the
 // holder of the client certificate, or else User:ANONYMOUS. It returns ErrLogin for a wrong password or token, and
-// for an anonymous request if the action needs a login.
+// for an anonymous request if the action needs a login or MayBeRebound holds.
 func (g *Gate) Authenticate(r *http.Request, action auth.HTTPAction) (Client, error) {
 	c := Client{Principal: auth.Anonymous, Address: hostOf(r)}
 	var err error
@@ -155,10 +155,18 @@ func (g *Gate) Authenticate(r *http.Request, action auth.HTTPAction) (Client, er
 			policy.Authorizes = true
 		}
 	}
-	if c.Principal.Is(auth.Anonymous) && policy.NeedsLogin(action, from) {
+	switch anonymous := c.Principal.Is(auth.Anonymous); {
+	case anonymous && MayBeRebound(r):
+		return c, errForeignHost
+	case anonymous && policy.NeedsLogin(action, from):
 		return c, ErrLogin
 	}
 	return c, nil
+}
+
+// LacksCredentials reports whether err, which Authenticate returned for r, only says that the action needs a login.
+func LacksCredentials(r *http.Request, err error) bool {
+	return errors.Is(err, ErrLogin) && r.Header.Get("Authorization") == "" && !MayBeRebound(r)
 }
 
 // credentialsHolder checks a request's Authorization header.

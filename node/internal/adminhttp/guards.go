@@ -24,8 +24,10 @@ type Guards struct {
 	// ClusterID and Identity are nil while the node starts.
 	ClusterID func() string
 	Identity  *Identity
-	// TLSRequired and MetricsLoginRequired are http.tls.required and http.metrics.login.required.
-	TLSRequired, MetricsLoginRequired bool
+	// TLSRequired is http.tls.required, or its default.
+	TLSRequired bool
+	// MetricsLoginRequired is http.metrics.login.required, or nil if that is not set.
+	MetricsLoginRequired *bool
 	// LocalTests lets local requests use the test routes without credentials, as under gregor dev.
 	LocalTests bool
 	Log        zerolog.Logger
@@ -39,18 +41,27 @@ func (g Guards) guard(row *route, next http.Handler) http.Handler {
 	case thisMachine:
 		return loopbackOnly(next)
 	case ownLogin:
-	case loginIfConfigured:
-		if !g.MetricsLoginRequired {
-			return next
-		}
-		next = g.authorized(row, next)
+	case loginForNames:
+		withLogin := g.requireTLS(g.authorized(row, next))
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if g.metricsNeedLogin(r) || webaccess.MayBeRebound(r) {
+				withLogin.ServeHTTP(w, r)
+			} else {
+				next.ServeHTTP(w, r)
+			}
+		})
 	case loginIfSecured, command:
 		next = sameOriginOnly(g.authorized(row, next))
 	}
-	if g.TLSRequired {
-		return requireTLS(next)
+	return g.requireTLS(next)
+}
+
+// metricsNeedLogin is http.metrics.login.required, or its default. The default can change with a dynamic ssl.client.auth.
+func (g Guards) metricsNeedLogin(r *http.Request) bool {
+	if g.MetricsLoginRequired != nil {
+		return *g.MetricsLoginRequired
 	}
-	return next
+	return !webaccess.OnLoopbackPort(r) && g.Gate.Policy().NeedsLogin(auth.ReadMetricsWithNames, auth.OriginOf(r.RemoteAddr, r.Host, r.Header))
 }
 
 // ownClusterOnly rejects a request that names another cluster.
@@ -79,11 +90,15 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		if row.guard == loginIfSecured && !g.securedAgainst(r) {
-			ownHostOnly(next).ServeHTTP(w, r) // a password would change nothing, so it is not checked
+		if row.guard == loginIfSecured && !g.securedAgainst(r) && !webaccess.MayBeRebound(r) {
+			next.ServeHTTP(w, r) // a password would change nothing, so it is not checked
 			return
 		}
 		who, err := g.authenticate(r, row)
+		if row.guard == loginForNames && webaccess.LacksCredentials(r, err) {
+			err = fmt.Errorf("%w, because these metrics name topics, groups and clients. "+
+				"Give Prometheus a user, or set http.metrics.login.required=false on the broker", err)
+		}
 		switch {
 		case err != nil:
 			Refuse(w, webaccess.Refuse(w.Header(), err), err)
@@ -121,23 +136,15 @@ func sameOriginOnly(next http.Handler) http.Handler {
 	return protection.Handler(next)
 }
 
-// ownHostOnly rejects a page of another site that has pointed its own name at this machine (DNS rebinding). Browsers send Origin with
-// each change, and scripts may use any host name.
-func ownHostOnly(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Origin") != "" && !auth.OwnHost(r.Host) {
-			Refuse(w, http.StatusForbidden, errors.New("a browser may use the test routes only at localhost, an IP address, or a host name without a dot"))
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// requireTLS serves next over HTTPS, and over HTTP only to clients on this machine.
-func requireTLS(next http.Handler) http.Handler {
+// requireTLS applies TLSRequired: it serves next over HTTPS, and over HTTP only to clients on this machine.
+func (g Guards) requireTLS(next http.Handler) http.Handler {
+	if !g.TLSRequired {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !Loopback(r.RemoteAddr) {
-			http.Error(w, "This page needs HTTPS (http.tls.required): use https:// with the same port", http.StatusForbidden)
+			http.Error(w, "This page takes passwords, so it needs HTTPS: use https:// with the same port. "+
+				"If a proxy in front of the broker ends TLS, set http.tls.required=false on the broker", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

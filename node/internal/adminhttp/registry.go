@@ -34,8 +34,8 @@ func ServeRegistry(listeners []net.Listener, registry http.Handler, gate *webacc
 	for _, l := range listeners {
 		// A server for each, as the gate prepares it for one listener.
 		s := &http.Server{
-			Handler: registry, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: maxHeaderBytes,
-			ConnState: table.CountHTTP(),
+			Handler: webaccess.BoundTo(l.Addr(), registry), ConnState: table.CountHTTP(),
+			ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: maxHeaderBytes,
 		}
 		r.servers = append(r.servers, s)
 		r.serving.Go(func() { _ = gate.Serve(s, l, clear) }) // ends with an error in every case

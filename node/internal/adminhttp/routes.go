@@ -14,7 +14,7 @@ var routes = []route{
 	{patterns: []string{"GET /metrics", "GET /livez", "GET /readyz", "GET /prestop", "GET /duties", "GET /{$}"}, guard: open},
 	{
 		patterns: []string{"GET /metrics/kafka", "GET /metrics/clients"},
-		guard:    loginIfConfigured, action: auth.ReadProtectedMetrics, needs: metadata.ACLDescribe, audit: "Metrics",
+		guard:    loginForNames, action: auth.ReadProtectedMetrics, needs: metadata.ACLDescribe, audit: "Metrics",
 	},
 	{patterns: []string{"/debug/pprof/"}, guard: thisMachine},
 	{patterns: []string{"/ui", "/ui/"}, guard: ownLogin},
@@ -83,7 +83,8 @@ type route struct {
 	logs string
 }
 
-// guardKind says what stands between a request and its handler. A route that takes a password also obeys http.tls.required.
+// guardKind says what stands between a request and its handler. A route that takes a password also obeys http.tls.required,
+// and needs credentials if the request may come from another site (webaccess.MayBeRebound).
 type guardKind int
 
 const (
@@ -92,12 +93,13 @@ const (
 	// loginIfSecured is command, but ignores credentials on a node with neither authentication nor an authorizer,
 	// and those of local requests with Guards.LocalTests.
 	loginIfSecured
-	// loginIfConfigured checks the credentials and the permission only with http.metrics.login.required.
-	loginIfConfigured
+	// loginForNames checks the credentials and the permission only where http.metrics.login.required or its default says so.
+	loginForNames
 	// ownLogin is for a handler that authenticates and authorizes its requests itself.
 	ownLogin
 	// thisMachine serves only local requests.
 	thisMachine
+	// open serves any request for any host name, as probes need. The response must name no topic, group or user.
 	open
 )
 

@@ -16,13 +16,12 @@ var rewrite = flag.Bool("rewrite", false, "write the table of routes into docs/r
 
 // withoutCredentials describes the decisions of auth.HTTPPolicy.NeedsLogin.
 var withoutCredentials = map[auth.HTTPAction]string{
-	auth.ReadProtectedMetrics: "Anyone who reaches the port, unless you set `http.metrics.login.required=true`",
+	auth.ReadProtectedMetrics: "Anyone who reaches the port, unless [these metrics need a login](#metrics-with-names)",
 	auth.ReadLink:             "As for the console",
 	auth.ChangeLink:           "Local requests, if no listener requires authentication",
 	auth.ChangeBucket:         "Local requests, if no listener requires authentication",
 	auth.ControlTests: "These routes exist only in test brokers and with `testing.enable=true`. As for changing schemas, " +
-		"but `schema.registry.allow.anonymous.changes` does not apply. Under `gregor dev`, local requests need neither credentials nor the permission. " +
-		"An unsecured broker rejects a browser's request (with `Origin`) for a public host name",
+		"but `schema.registry.allow.anonymous.changes` does not apply. Under `gregor dev`, local requests need neither credentials nor the permission",
 }
 
 func (r route) manualRow() string {
@@ -33,8 +32,8 @@ func (r route) manualRow() string {
 	switch r.guard {
 	case open:
 		who, needs = "Anyone who reaches the port", "none"
-	case loginIfConfigured:
-		needs = "none; with that setting, " + needs
+	case loginForNames:
+		needs += ", where they need a login"
 	case thisMachine:
 		who, needs = "Local requests for `localhost` or a loopback address, and only if `http.address` is on loopback", "none"
 	case ownLogin:
@@ -93,7 +92,7 @@ func TestEveryRouteThatTakesAPasswordObeysTLSRequired(t *testing.T) {
 				method, path = http.MethodPost, pattern
 			}
 			w := httptest.NewRecorder()
-			Guards{TLSRequired: true, MetricsLoginRequired: true}.Guarded(map[string]http.Handler{pattern: http.NotFoundHandler()}).
+			Guards{TLSRequired: true, MetricsLoginRequired: new(true)}.Guarded(map[string]http.Handler{pattern: http.NotFoundHandler()}).
 				ServeHTTP(w, httptest.NewRequest(method, strings.ReplaceAll(path, "{name}", "old"), nil)) // from another machine
 			if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "HTTPS") {
 				t.Errorf("%s: %d %s", pattern, w.Code, w.Body)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/internal/defaultport"
 	"github.com/gregor-broker/gregor/internal/neterr"
 	"github.com/gregor-broker/gregor/node/internal/service"
@@ -123,5 +124,5 @@ func adminHandler(bound net.Addr, g Guards, offer service.Offer) http.Handler {
 		profiles.HandleFunc("/debug/pprof/trace", pprof.Trace)
 		handlers["/debug/pprof/"] = profiles
 	}
-	return g.Guarded(handlers)
+	return webaccess.BoundTo(bound, g.Guarded(handlers))
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/web/registry"
@@ -26,7 +25,9 @@ type Options struct {
 	// Formats are the languages of schemas, by their names.
 	Formats map[string]registry.Format
 	Gate    *webaccess.Gate
-	// AnonymousChanges lets clients change schemas without a login, though Kafka's listeners demand one.
+	// AnonymousReads lets clients read schemas without a login, though Kafka's listeners demand one.
+	AnonymousReads bool
+	// AnonymousChanges lets such clients read and change schemas.
 	AnonymousChanges bool
 	// DefaultLevel holds where clients have set none.
 	DefaultLevel registry.Level
@@ -47,8 +48,8 @@ type Server struct {
 	calls  *calls
 	gate   *webaccess.Gate
 	origin *http.CrossOriginProtection
-	// anonymousChanges is as in Options.
-	anonymousChanges bool
+	// anonymousReads and anonymousChanges are as in Options.
+	anonymousReads, anonymousChanges bool
 	// written is for those who look at records.
 	written   written
 	owners    owners
@@ -59,7 +60,8 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server {
 	return &Server{
-		gate: o.Gate, anonymousChanges: o.AnonymousChanges, origin: http.NewCrossOriginProtection(), incidents: o.Incidents,
+		gate: o.Gate, anonymousReads: o.AnonymousReads, anonymousChanges: o.AnonymousChanges,
+		origin: http.NewCrossOriginProtection(), incidents: o.Incidents,
 		calls: newCalls(o.Cluster, &api{
 			gate: o.Gate, parser: newParser(o.Formats), release: o.Version, level: o.DefaultLevel, clusterID: o.ClusterID, working: make(chan struct{}, goruntime.GOMAXPROCS(0)),
 			maxRecordBytes: o.MaxRecordBytes, memoryLimit: o.MemoryLimit,
@@ -122,7 +124,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, c *call, route *r
 	if err := s.origin.Check(r); err != nil {
 		return rejection(http.StatusForbidden, "Pages of other sites may not change schemas")
 	}
-	who, err := s.gate.Authenticate(r, route.action(s.anonymousChanges))
+	who, err := s.authenticate(r, route)
 	if err != nil {
 		return rejection(webaccess.Refuse(w.Header(), err), err.Error())
 	}
@@ -213,17 +215,6 @@ func body(w http.ResponseWriter, r *http.Request) ([]byte, *reply) {
 		return bytes.TrimPrefix(b, []byte("\ufeff")), nil
 	}
 	return nil, &out
-}
-
-// action says what a route does, for the decision whether it needs a login.
-func (r *route) action(anonymousChanges bool) auth.HTTPAction {
-	switch {
-	case r.endangersKeys():
-		return auth.ChangeEncryptionKeys
-	case r.changes() && !anonymousChanges:
-		return auth.ChangeSchemas
-	}
-	return auth.UseAPI
 }
 
 // Close cancels the work that outlives requests.

@@ -43,7 +43,8 @@ func (e *requestError) Error() string {
 	case errors.Is(e.cause, context.DeadlineExceeded):
 		return fmt.Sprintf("the schema registry at %s did not respond in time (--timeout)", e.host)
 	case responded && response.StatusCode == http.StatusUnauthorized:
-		return fmt.Sprintf("the schema registry at %s needs valid credentials: name it with --registry, and set basic.auth.user.info=USER:PASSWORD in the client file", e.host)
+		return fmt.Sprintf("the schema registry at %s needs valid credentials: name it with --registry, and set basic.auth.user.info=USER:PASSWORD in the client file, "+
+			"or basic.auth.credentials.source=SASL_INHERIT for the password of the Kafka connection", e.host)
 	case responded && response.ErrorCode == 0: // the body may be a whole web page
 		return fmt.Sprintf("%s responds with %d %s, and not as a schema registry does", e.host, response.StatusCode, http.StatusText(response.StatusCode))
 	}

@@ -97,6 +97,16 @@ func (p *pendingTopics) check() error {
 	return p.why
 }
 
+// ready is check for /readyz, which needs no login and therefore names no topic.
+func (p *pendingTopics) ready() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.why == nil {
+		return nil
+	}
+	return fmt.Errorf("topics of create.topics that do not exist yet, usually because they need more brokers: %d; the log names them", len(p.topics))
+}
+
 // createFirstTopics runs before clients are served. A topic that needs more brokers than there
 // are is made in the background when they have come, because they may need this one to join.
 // othersFollow says that this process starts those brokers next, so that the wait needs no warning.

@@ -80,14 +80,12 @@ func (n *Node) logDirsReady() error {
 	return nil
 }
 
+// anyDirOnline leaves the cause to the log, because the path of a file names a topic, and /readyz needs no login.
 func (n *Node) anyDirOnline() error {
-	var last error
-	for _, dir := range n.logs.DirPaths() {
-		if last = n.logs.DirErr(dir); last == nil {
-			return nil
-		}
+	if slices.ContainsFunc(n.logs.DirPaths(), func(dir string) bool { return n.logs.DirErr(dir) == nil }) {
+		return nil
 	}
-	return fmt.Errorf("every log directory is offline: %w", last)
+	return errors.New("every log directory is offline; the log has the cause")
 }
 
 // electionGrace is how long a broker that starts waits for its partitions to get a leader. After

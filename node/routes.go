@@ -115,7 +115,7 @@ func (n *Node) nodeOffer(o *Options, server *broker.Metrics) service.Offer {
 			{Name: "metadata", OK: n.registered},
 			{Name: "metadata space", OK: n.metadataSpace},
 			{Name: "logs", OK: n.logDirsReady},
-			{Name: "topics", OK: n.firstTopics.check},
+			{Name: "topics", OK: n.firstTopics.ready},
 			{Name: "replicas", OK: n.caughtUp(o.Now)},
 			{Name: "partitions", OK: func() error { return allRestored(n.controller.Image()) }},
 		},

@@ -104,8 +104,8 @@ func TestFirstTopicsWaitForMoreBrokers(t *testing.T) {
 		if got := askWithAutoCreation(t, first.Client(), "wide"); got.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			t.Errorf("with one broker: error %d", got.ErrorCode)
 		}
-		if text := probeUntil(t, c, first.HTTPAddr()+"/readyz", http.StatusServiceUnavailable); !strings.Contains(text, "topic wide") {
-			t.Errorf("/readyz does not name the topic: %s", text)
+		if text := probeUntil(t, c, first.HTTPAddr()+"/readyz", http.StatusServiceUnavailable); !strings.Contains(text, "create.topics") || strings.Contains(text, "wide") {
+			t.Errorf("/readyz must name the setting, but no topic: %s", text)
 		}
 		second := c.StandaloneWith(o, "log.dirs="+t.TempDir(), "node.id=2", "create.topics=other:3:2")
 		if err := second.CheckFirstTopics(); err != nil {

@@ -48,7 +48,7 @@ sha256sum --check --quiet --strict SHA256SUMS
 expect "the list of files without a checksum" SHA256SUMS "$(find . -type f | cut -c 3- | grep -vxFf <(cut -c 67- SHA256SUMS))"
 echo "ok: SHA256SUMS"
 
-expect "the chart's image" "\"$image:$version\"" "$(helm template kafka "gregor-$version.tgz" --kube-version 1.28.0 | sed -n 's/^ *image: //p' | sort -u)"
+expect "the chart's image" "\"$image:$version\"" "$(helm template kafka "gregor-$version.tgz" --kube-version 1.28.0 --set auth.existingSecret=users,auth.existingNodeSecret=nodes | sed -n 's/^ *image: //p' | sort -u)"
 echo "ok: the chart names $image:$version"
 
 for binary in gregor-linux-*64; do

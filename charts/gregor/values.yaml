@@ -76,8 +76,8 @@ restore:
   cluster: ""
 
 auth:
-  # Clients authenticate with SCRAM, and ACLs are enforced.
-  enabled: false
+  # Clients authenticate with SCRAM, and ACLs are enforced. With false, every client that reaches a broker may do everything.
+  enabled: true
   # Name and password. The password "" is generated once. Null, or nothing after the colon, is no user.
   users:
     admin: ""
@@ -103,11 +103,11 @@ tls:
     extraIPAddresses: []
 
 # Port 9644, which serves the console, metrics and probes.
-http:
-  # With tls.enabled, the port accepts passwords from other pods only over HTTPS.
-  requireTLS: false
-  # With auth.enabled, the metrics that name topics and groups need a user who may describe the cluster.
-  requireLoginForMetrics: false
+http: {}
+  # With tls.enabled, the port accepts passwords from other pods only over HTTPS. An ingress that ends TLS needs false.
+  # requireTLS: false
+  # With auth.enabled, the metrics that name topics and groups need a user who may describe the cluster. With false, every pod reads them.
+  # requireLoginForMetrics: false
 
 externalAccess:
   enabled: false
@@ -166,7 +166,7 @@ metrics:
     enabled: false
     interval: 30s
     labels: {}
-    # For http.requireLoginForMetrics: a Secret with the keys "username" and "password".
+    # A Secret with the keys "username" and "password" of a user who may describe the cluster. Empty creates the user gregor-metrics.
     basicAuthSecret: ""
 
 rackAwareness:

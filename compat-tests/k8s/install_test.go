@@ -53,7 +53,7 @@ func httpStatus(address string) int {
 func TestDefaults(t *testing.T) {
 	r := newRelease(t)
 	r.firstSteps(r.deploy(""))
-	cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), r.client())
+	cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), r.client(r.asAdmin()))
 	r.check(err)
 	racks := map[string]bool{}
 	for _, b := range cluster.Brokers {
@@ -62,8 +62,11 @@ func TestDefaults(t *testing.T) {
 	if got := fmt.Sprint(racks); got != "map[zone-a:true zone-b:true zone-c:true]" {
 		t.Errorf("racks: %s", got)
 	}
-	for _, page := range []string{":9644/metrics", ":8081/subjects"} {
-		if status := httpStatus(r.host(0) + page); status != http.StatusOK {
+	if r.admits(9092) {
+		t.Error("a client gets in without a password")
+	}
+	for page, want := range map[string]int{":9644/metrics": http.StatusOK, ":9644/metrics/kafka": http.StatusUnauthorized, ":8081/subjects": http.StatusUnauthorized} {
+		if status := httpStatus(r.host(0) + page); status != want {
 			t.Errorf("%s: %d", page, status)
 		}
 	}

@@ -51,8 +51,12 @@ type load struct {
 	mostDown       int
 }
 
+// startLoad connects as admin, unless there are options.
 func (r *release) startLoad(recordBytes int, opts ...kgo.Opt) *load {
 	r.Helper()
+	if opts == nil {
+		opts = []kgo.Opt{r.asAdmin()}
+	}
 	l := &load{r: r, producer: r.client(opts...), opts: opts, acked: map[string]bool{}}
 	ctx, cancel := context.WithCancel(r.Context())
 	var writing sync.WaitGroup

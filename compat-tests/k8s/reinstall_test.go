@@ -10,7 +10,7 @@ func TestReinstall(t *testing.T) {
 	// Helm 3 knows only this way to apply.
 	const single = "replicaCount=1,auth.enabled=true --server-side=false"
 	r.followNotes(r.deploy("auth.users.bob=two," + single))
-	admin := as("admin", r.run("kubectl get secret kafka-users -o go-template={{.data.admin|base64decode}}"))
+	admin := r.asAdmin()
 	r.run("helm uninstall kafka")
 	r.await("all pods to stop", func() bool { return len(r.pods()) == 0 })
 

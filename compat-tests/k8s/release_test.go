@@ -182,3 +182,8 @@ func (r *release) putSecret(name string, data map[string]string) {
 		r.check(lab.API.Call(http.MethodPut, path+"/"+name, secret))
 	}
 }
+
+func (r *release) secret(name, key string) string {
+	r.Helper()
+	return r.run("kubectl get secret "+name, fmt.Sprintf("-o=go-template={{index .data %q | base64decode}}", key))
+}

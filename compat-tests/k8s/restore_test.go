@@ -28,7 +28,7 @@ func (r *release) deployAndBackUp(values string) {
 		},
 	}))
 	r.followNotes(r.deploy(values))
-	if strings.Contains(values, "auth.enabled=true") {
+	if !strings.Contains(values, withoutAuth) {
 		r.gregor("tier backup"+asClient, "")
 	} else {
 		r.gregor("tier backup -b localhost:9092", "") // an anonymous client must be on the broker's machine
@@ -96,7 +96,7 @@ func TestRestore(t *testing.T) {
 
 func TestRestoreWithDedicatedControllers(t *testing.T) {
 	r := newRelease(t)
-	const values = withBackup + ",replicaCount=1,dedicatedControllers.replicaCount=3"
+	const values = withBackup + "," + withoutAuth + ",replicaCount=1,dedicatedControllers.replicaCount=3"
 	r.deployAndBackUp(values)
 	r.loseCluster()
 	r.deploy(values + ",restore.takeOver=true" + restoreNow())

@@ -16,7 +16,10 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/k8s/kubelet"
 )
 
-const withTLS = "tls.enabled=true,tls.existingSecret=certificate"
+const (
+	withTLS     = "tls.enabled=true,tls.existingSecret=certificate"
+	withoutAuth = "auth.enabled=false"
+)
 
 func (r *release) putCertificate(serial int64) {
 	domain := r.namespace + ".svc.cluster.local"
@@ -32,6 +35,9 @@ func as(user, password string) kgo.Opt {
 	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
 }
 
+// asAdmin uses the generated password.
+func (r *release) asAdmin() kgo.Opt { return as("admin", r.secret("kafka-users", "admin")) }
+
 // admits reports whether a port of the first pod answers such a client.
 func (r *release) admits(port int, opts ...kgo.Opt) bool {
 	c := r.client(append(opts, kgo.SeedBrokers(fmt.Sprint(r.host(0), ":", port)), kgo.RequestRetries(0))...)
@@ -43,7 +49,7 @@ func (r *release) admits(port int, opts ...kgo.Opt) bool {
 func TestTLS(t *testing.T) {
 	r := newRelease(t)
 	r.putCertificate(1)
-	r.firstSteps(r.deploy(withTLS + "," + withLoadTopic))
+	r.firstSteps(r.deploy(withTLS + "," + withoutAuth + "," + withLoadTopic))
 	if !r.admits(9092, overTLS()) || r.admits(9092) || r.admits(9093, overTLS()) || r.admits(9094, overTLS()) {
 		t.Error("a client without a certificate must get in on 9092 with TLS, and nowhere else")
 	}
@@ -66,9 +72,9 @@ func TestTLS(t *testing.T) {
 
 func TestUsers(t *testing.T) {
 	r := newRelease(t)
-	r.firstSteps(r.deploy("auth.enabled=true,auth.users.alice=one,auth.users.bob=two," +
+	r.firstSteps(r.deploy("auth.users.alice=one,auth.users.bob=two," +
 		"auth.acls[0].user=bob,auth.acls[0].operations={Write},auth.acls[0].topic=hello," + withLoadTopic))
-	admin := as("admin", r.run("kubectl get secret kafka-users -o go-template={{.data.admin|base64decode}}"))
+	admin := r.asAdmin()
 	if !r.admits(9092, as("bob", "two")) || r.admits(9092) || r.admits(9093) || r.admits(9094) || r.admits(9094, admin) {
 		t.Error("a client must get in on 9092 with a password, and nowhere else")
 	}
@@ -101,7 +107,7 @@ func TestUsers(t *testing.T) {
 // A cluster with data gets TLS, users of an existing Secret, node ports and one more broker.
 func TestSecuredFromOutside(t *testing.T) {
 	r := newRelease(t)
-	r.followNotes(r.deploy(withLoadTopic))
+	r.followNotes(r.deploy(withoutAuth + "," + withLoadTopic))
 	r.putCertificate(1)
 	r.putSecret("people", map[string]string{"admin": "secret\n"})
 	values := withTLS + ",auth.enabled=true,auth.existingSecret=people,broker.replicaCount=1," +
@@ -132,7 +138,7 @@ func TestSecuredFromOutside(t *testing.T) {
 func TestDedicatedControllers(t *testing.T) {
 	r := newRelease(t)
 	r.putCertificate(1)
-	notes := r.deploy(withTLS + ",auth.enabled=true,http.requireTLS=true,http.requireLoginForMetrics=true,replicaCount=1,dedicatedControllers.replicaCount=3")
+	notes := r.deploy(withTLS + ",replicaCount=1,dedicatedControllers.replicaCount=3")
 	r.run("kubectl rollout status statefulset/kafka-controller")
 	r.firstSteps(notes)
 	r.expectVoters("1000,1001,1002")
@@ -140,7 +146,7 @@ func TestDedicatedControllers(t *testing.T) {
 		t.Errorf("without TLS, /metrics answers %d and the console %d", metrics, console)
 	}
 	r.expectRefusal(upgrade+"dedicatedControllers.replicaCount=0", "keep it at 3")
-	if passed, log := r.preSync("dedicatedControllers.replicaCount=1"); passed || !strings.Contains(log, "keep it at 3") {
+	if passed, log := r.preSync("dedicatedControllers.replicaCount=1" + withOwnSecrets); passed || !strings.Contains(log, "keep it at 3") {
 		t.Errorf("the hook lets the controllers go: %s", log)
 	}
 	r.deploy("image.tag=next")

@@ -54,7 +54,7 @@ func TestRollbackKeepsControllers(t *testing.T) {
 	r.followNotes(r.deploy("replicaCount=1"))
 	r.deploy("replicaCount=3")
 	r.expectHookRefuses("helm rollback kafka 1", "Keep replicaCount at 3")
-	for values, reason := range map[string]string{"replicaCount=1": "Keep replicaCount at 3", "auth.enabled=true" + withOwnSecrets: "delete statefulset"} {
+	for values, reason := range map[string]string{"replicaCount=1" + withOwnSecrets: "Keep replicaCount at 3", withoutAuth: "delete statefulset"} {
 		if passed, log := r.preSync(values); passed || !strings.Contains(log, reason) {
 			t.Errorf("%s as Argo CD does it: passed %v, %s", values, passed, log)
 		}

@@ -58,8 +58,8 @@ ssl.truststore.location: /etc/gregor/tls/ca.crt
 users.dir: /etc/gregor/users
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: "User:gregor-node{{ range .Values.auth.superUsers }};User:{{ . }}{{ end }}"
-{{- if .Values.auth.acls }}
-create.acls: {{ include "gregor.acls" . | quote }}
+{{- with include "gregor.acls" . }}
+create.acls: {{ quote . }}
 {{- end }}
 sasl.mechanism.inter.broker.protocol: PLAIN
 sasl.mechanism.controller.protocol: PLAIN
@@ -75,7 +75,7 @@ listener.name.controller.ssl.client.auth: required
 {{- end }}
 {{- end }}
 
-{{/* auth.acls in the form of create.acls. */}}
+{{/* auth.acls and the ACL of the ServiceMonitor, in the form of create.acls. */}}
 {{- define "gregor.acls" -}}
 {{- $acls := list }}
 {{- range $acl := .Values.auth.acls }}
@@ -89,6 +89,9 @@ listener.name.controller.ssl.client.auth: required
 {{- $acls = append $acls (printf "%s User:%s %s %s" (ternary "Deny" "Allow" ($acl.deny | default false)) $acl.user . $resource) }}
 {{- end }}
 {{- end }}
+{{- with include "gregor.metricsUser" . }}
+{{- $acls = append $acls (printf "Allow User:%s Describe Cluster:LITERAL:kafka-cluster" .) }}
+{{- end }}
 {{- join ";" $acls }}
 {{- end }}
 
@@ -98,6 +101,7 @@ controller.quorum.auto.join.enable: true
 metadata.etcd.form.with.all.voters: true
 default.replication.factor: {{ min .Values.replicaCount 3 }}
 min.insync.replicas: {{ min .Values.replicaCount 2 }}
+{{- include "gregor.httpKeys" . }}
 {{- if .Values.tls.enabled }}
 ssl.allow.san.changes: true
 {{- end }}
@@ -109,6 +113,9 @@ sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.{{ . }}.scram-sha-256.sasl.jaas.config: org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.{{ . }}.scram-sha-512.sasl.jaas.config: org.apache.kafka.common.security.scram.ScramLoginModule required;
 {{- end }}
+{{- else }}
+{{- /* auth.enabled=false is the operator's choice, so the nodes also start if the metadata has ACLs. */}}
+authorizer.class.name: ""
 {{- end }}
 {{- end }}
 

@@ -12,7 +12,7 @@
 {{- if kindIs "string" $password }}
 {{- /* Only a rendering without the cluster gets no list. It cannot keep a generated password, so a pod that restarts would be locked out. */}}
 {{- if and (not $password) (not (get $installed $key)) (not (lookup "v1" "Secret" $root.Release.Namespace "")) }}
-{{- fail (printf "the chart cannot see the cluster, as with Argo CD or helm template, so each rendering would put a new password into the Secret %s. Set auth.existingNodeSecret, and either auth.existingSecret or a password for each of auth.users. For a preview, use --dry-run=server" $name) }}
+{{- fail (printf "the chart cannot see the cluster, as with Argo CD or helm template, so each rendering would put a new password into the Secret %s (key %s). Set auth.existingNodeSecret, and either auth.existingSecret or a password for each user in auth.users. To run without authentication, which was the default up to 0.8.0, set auth.enabled=false. For a preview, use --dry-run=server" $name $key) }}
 {{- end }}
 {{- $_ := coalesce (b64enc $password) (get $installed $key) (randAlphaNum 32 | b64enc) | set $data $key }}
 {{- end }}
@@ -32,7 +32,9 @@ data:
 {{- /* A rendering for "offline" is only for that pod, which mounts the installed Secrets. */}}
 {{- with and (not .Values.offline) .Values.auth }}
 {{- if and .enabled (not .existingSecret) }}
-{{- include "gregor.passwordSecret" (list $ "-users" .users) }}
+{{- $users := deepCopy (.users | default dict) }}
+{{- with include "gregor.metricsUser" $ }}{{ $_ := get $users . | default "" | set $users . }}{{ end }}
+{{- include "gregor.passwordSecret" (list $ "-users" $users) }}
 {{- end }}
 {{- if and .enabled (not .existingNodeSecret) }}
 {{- include "gregor.passwordSecret" (list $ "-node" (dict "password" "")) }}

@@ -1,5 +1,16 @@
 {{- with .Values.metrics.serviceMonitor }}
 {{- if .enabled }}
+{{- $user := include "gregor.metricsUser" $ }}
+{{- if $user }}
+# A ServiceMonitor takes even the user's name from a Secret, and each key of the users' Secret is a user.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "gregor.metadata" (list $ "-metrics") | nindent 2 }}
+data:
+  username: {{ b64enc $user }}
+---
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -17,11 +28,16 @@ spec:
     - port: http
       path: /metrics/kafka
       interval: {{ quote .interval }}
-      {{- with .basicAuthSecret }}
+      {{- if or $user .basicAuthSecret }}
       basicAuth:
-        username: {name: {{ quote . }}, key: username}
-        password: {name: {{ quote . }}, key: password}
-      {{- if ($.Values.http).requireTLS }}
+        {{- if $user }}
+        username: {name: {{ print (include "gregor.name" $) "-metrics" | quote }}, key: username}
+        password: {name: {{ include "gregor.usersSecret" $ | quote }}, key: {{ $user }}}
+        {{- else }}
+        username: {name: {{ quote .basicAuthSecret }}, key: username}
+        password: {name: {{ quote .basicAuthSecret }}, key: password}
+        {{- end }}
+      {{- if include "gregor.httpRequires" (list $ "http.tls.required") }}
       scheme: https
       tlsConfig:
         serverName: {{ include "gregor.host" $ }}

@@ -9,6 +9,15 @@
 {{- $dedicated := include "gregor.dedicatedCount" . | int }}
 {{- if and $dedicated (gt (len $name) 39) }}{{ fail "dedicatedControllers needs a name of at most 39 characters: set fullnameOverride" }}{{ end }}
 
+{{- if include "gregor.metricsUser" . }}
+{{- $advice := "Prometheus needs a user who may describe the cluster: set metrics.serviceMonitor.basicAuthSecret. To show the names of topics and groups to every pod instead, set http.requireLoginForMetrics=false" }}
+{{- if .Values.auth.existingSecret }}{{ fail (print "the chart cannot add a user to auth.existingSecret, and " $advice) }}{{ end }}
+{{- /* With the second key, the first ACL on the cluster would take permissions from all other users. */}}
+{{- range list "create.acls" "allow.everyone.if.no.acl.found" }}
+{{- if ne (dig . false $.Values.config | toString) "false" }}{{ fail (printf "the chart adds no ACL if config has %s, and %s" . $advice) }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{- range concat (include "gregor.fixedKeys" . | fromYaml | keys) (list "node.id" "broker.id" "broker.rack" "process.roles" "listeners" "advertised.listeners" "log.dir") }}
 {{- if hasKey $.Values.config . }}{{ fail (printf "config: the chart sets %s from its other values" .) }}{{ end }}
 {{- end }}
@@ -64,9 +73,6 @@
 {{- with .Values.http }}
 {{- if and .requireTLS (not $.Values.tls.enabled) }}{{ fail "http.requireTLS needs tls.enabled=true" }}{{ end }}
 {{- if and .requireLoginForMetrics (not $.Values.auth.enabled) }}{{ fail "http.requireLoginForMetrics needs auth.enabled=true" }}{{ end }}
-{{- if and .requireLoginForMetrics $.Values.metrics.serviceMonitor.enabled (not $.Values.metrics.serviceMonitor.basicAuthSecret) }}
-{{- fail "with http.requireLoginForMetrics, Prometheus needs a user: set metrics.serviceMonitor.basicAuthSecret" }}
-{{- end }}
 {{- end }}
 
 {{- with .Values.bucket }}
@@ -127,8 +133,13 @@
 {{- fail "raise replicaCount when all pods are ready: new controllers can only join a cluster that runs. If a rollback lowered it, undo that with another helm rollback" }}
 {{- end }}
 {{- $controllerSet := and $dedicated (lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-controller")) }}
-{{- if and (or $set $controllerSet) (ne (get $installed "gregor/protocol") (include "gregor.protocol" .)) }}
-{{- fail (printf "tls.enabled and auth.enabled cannot change pod by pod. Stop all pods first (the volumes stay): kubectl -n %s delete statefulset %s --cascade=foreground" .Release.Namespace (ternary (printf "%s %s-controller" $name $name) $name (gt $dedicated 0))) }}
+{{- $protocol := get $installed "gregor/protocol" }}
+{{- /* The pods outlive a StatefulSet that was deleted to enlarge the volumes. */}}
+{{- if and (ne $protocol (include "gregor.protocol" .)) (or $set $controllerSet (lookup "v1" "Pod" .Release.Namespace (print $name "-0"))) }}
+{{- $stayOpen := and .Values.auth.enabled (not (hasPrefix "SASL_" $protocol)) | ternary "this release runs without authentication, and auth.enabled is true by default. To keep the release open, set auth.enabled=false. Otherwise: " "" }}
+{{- $stop := printf "statefulset %s --cascade=foreground" (ternary (printf "%s %s-controller" $name $name) $name (gt $dedicated 0)) }}
+{{- if not (or $set $controllerSet) }}{{ $stop = print "pods -l app.kubernetes.io/name=gregor,app.kubernetes.io/instance=" $name }}{{ end }}
+{{- fail (printf "%stls.enabled and auth.enabled cannot change pod by pod. Stop all pods first (the volumes stay): kubectl -n %s delete %s" $stayOpen .Release.Namespace $stop) }}
 {{- end }}
 {{- else }}
 {{- /* An installation may find the volumes of an earlier one. */}}

@@ -69,7 +69,7 @@ func TestTestPodMountsOnlyWhatAClientNeeds(t *testing.T) {
 }
 
 func TestUsersSwitchTheLoginLinkOff(t *testing.T) {
-	for want, args := range map[string][]string{"off": {everything}, "auto": {everything, `--set=config.console\.login\.link=auto`}, "": nil} {
+	for want, args := range map[string][]string{"off": {everything}, "auto": {everything, `--set=config.console\.login\.link=auto`}, "": {open}} {
 		_, rest, _ := strings.Cut(render(t, args...)["ConfigMap/kafka"].(*core.ConfigMap).Data["server.properties"], "console.login.link=")
 		if got, _, _ := strings.Cut(rest, "\n"); got != want {
 			t.Errorf("%v: %q", args, got)
@@ -79,13 +79,13 @@ func TestUsersSwitchTheLoginLinkOff(t *testing.T) {
 
 // The recovery commands use helm template, also for a release with generated passwords.
 func TestOfflinePodNeedsNoNamedSecrets(t *testing.T) {
-	if objects := render(t, "--set=auth.enabled=true,offline.ordinal=0,offline.args={version}"); objects["Pod/kafka-offline"] == nil || objects["Secret/kafka-node"] != nil {
+	if objects := render(t, "--set=auth.users.admin=,auth.existingNodeSecret=,offline.ordinal=0,offline.args={version}"); objects["Pod/kafka-offline"] == nil || objects["Secret/kafka-node"] != nil {
 		t.Error(slices.Sorted(maps.Keys(objects)))
 	}
 }
 
 func TestExternalServicesWithoutUsersCarryAWarning(t *testing.T) {
-	for want, values := range map[bool]string{true: "--set=externalAccess.enabled=true,externalAccess.type=LoadBalancer,externalAccess.domain=example.org", false: everything} {
+	for want, values := range map[bool]string{true: open + ",externalAccess.enabled=true,externalAccess.type=LoadBalancer,externalAccess.domain=example.org", false: everything} {
 		if _, got := render(t, values)["Service/kafka-0-external"].(*core.Service).Annotations["gregor/warning"]; got != want {
 			t.Errorf("%s: %v", values, got)
 		}

@@ -19,7 +19,12 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const everything = "--values=testdata/everything.yaml"
+const (
+	everything = "--values=testdata/everything.yaml"
+	passwords  = "--values=testdata/passwords.yaml"
+	// open takes the passwords back.
+	open = "--set=auth.enabled=false,auth.users.admin=,auth.existingNodeSecret="
+)
 
 func template(args ...string) (string, error) {
 	out, err := exec.Command("helm", append([]string{"template", "kafka", "../../../charts/gregor", "-n", "ns", "--kube-version", "1.28.0"}, args...)...).CombinedOutput()
@@ -32,10 +37,10 @@ type custom struct {
 	Spec map[string]any `json:"spec"`
 }
 
-// render decodes each object strictly, and returns them by KIND/NAME.
+// render decodes each object strictly, and returns them by KIND/NAME. The values are the defaults with passwords, unless args replace them.
 func render(t *testing.T, args ...string) map[string]any {
 	t.Helper()
-	out, err := template(args...)
+	out, err := template(append([]string{passwords}, args...)...)
 	if err != nil {
 		t.Fatal(err, out)
 	}
@@ -106,40 +111,45 @@ func TestWhatRestartsPods(t *testing.T) {
 
 func TestPortsBetweenNodesAreClosed(t *testing.T) {
 	spec := render(t)["NetworkPolicy/kafka"].(*networking.NetworkPolicy).Spec
-	open := map[int]bool{}
+	reachable := map[int]bool{}
 	for _, rule := range spec.Ingress {
 		for _, p := range rule.Ports {
-			open[p.Port.IntValue()] = !reflect.DeepEqual(rule.From, []networking.NetworkPolicyPeer{{PodSelector: &spec.PodSelector}})
+			reachable[p.Port.IntValue()] = !reflect.DeepEqual(rule.From, []networking.NetworkPolicyPeer{{PodSelector: &spec.PodSelector}})
 		}
 	}
-	if !reflect.DeepEqual(open, map[int]bool{9092: true, 8081: true, 9644: true, 9093: false, 9094: false}) {
-		t.Error(open)
+	if !reflect.DeepEqual(reachable, map[int]bool{9092: true, 8081: true, 9644: true, 9093: false, 9094: false}) {
+		t.Error(reachable)
 	}
 }
 
 func TestRefusedValues(t *testing.T) {
 	for _, c := range [][2]string{
+		{"", "set auth.enabled=false"},
+		{"metrics.serviceMonitor.enabled=true,auth.existingNodeSecret=s,auth.users.admin=a", "(key gregor-metrics)"},
+		{"metrics.serviceMonitor.enabled=true,auth.existingSecret=s", "set metrics.serviceMonitor.basicAuthSecret"},
+		{`metrics.serviceMonitor.enabled=true,config.allow\.everyone\.if\.no\.acl\.found=true`, "set metrics.serviceMonitor.basicAuthSecret"},
+		{`metrics.serviceMonitor.enabled=true,config.create\.acls=x`, "set metrics.serviceMonitor.basicAuthSecret"},
 		{"replicaCount=2", "replicaCount"},
 		{"auth.enable=true", "enable"},
 		{"fullnameOverride=1st", "cannot name services"},
 		{"config.listeners=x", "the chart sets listeners"},
-		{`auth.enabled=true,config.super\.users=x`, "the chart sets super.users"},
+		{`config.super\.users=x`, "the chart sets super.users"},
 		{"persistence.enabled=false", "replicaCount=1"},
 		{"provisioning.topics[0].name=t,provisioning.topics[0].replicationFactor=4", "more replicas"},
-		{"auth.users.alice=secret", "auth.enabled=true"},
-		{"auth.enabled=true,auth.users.alice=secret,auth.existingSecret=s", "either"},
-		{"auth.enabled=true,auth.superUsers={root}", "one of auth.users"},
-		{"auth.enabled=true,auth.superUsers={admin,a;User:b}", "superUsers"},
-		{"auth.enabled=true,auth.users.gregor-node=x", "nodes' own"},
-		{"auth.enabled=true,auth.users.alice=a\nb", "more than one line"},
-		{"auth.enabled=true,auth.users.alice= ", "blank"},
-		{"auth.enabled=true,auth.superUsers={a@example.org},auth.existingSecret=s", "key of a Secret"},
-		{"auth.acls[0].user=a,auth.acls[0].operations={Read},auth.acls[0].topic=t", "auth.enabled=true"},
-		{"auth.enabled=true,auth.acls[0].user=a,auth.acls[0].operations={Read},auth.acls[0].topic=t;Allow", "acls"},
-		{"auth.enabled=true,auth.existingSecret=s", "auth.existingNodeSecret"},
-		{"auth.enabled=true,auth.existingNodeSecret=s", "new password into the Secret kafka-users"},
+		{"auth.enabled=false,auth.users.alice=secret", "auth.enabled=true"},
+		{"auth.users.alice=secret,auth.existingSecret=s", "either"},
+		{"auth.superUsers={root}", "one of auth.users"},
+		{"auth.superUsers={admin,a;User:b}", "superUsers"},
+		{"auth.users.gregor-node=x", "nodes' own"},
+		{"auth.users.alice=a\nb", "more than one line"},
+		{"auth.users.alice= ", "blank"},
+		{"auth.superUsers={a@example.org},auth.existingSecret=s", "key of a Secret"},
+		{"auth.enabled=false,auth.acls[0].user=a,auth.acls[0].operations={Read},auth.acls[0].topic=t", "auth.enabled=true"},
+		{"auth.acls[0].user=a,auth.acls[0].operations={Read},auth.acls[0].topic=t;Allow", "acls"},
+		{"auth.existingSecret=s", "auth.existingNodeSecret"},
+		{"auth.existingNodeSecret=s", "new password into the Secret kafka-users"},
 		{"http.requireTLS=true", "tls.enabled=true"},
-		{"http.requireLoginForMetrics=true", "auth.enabled=true"},
+		{"auth.enabled=false,http.requireLoginForMetrics=true", "auth.enabled=true"},
 		{"networkPolicy.enabled=false,networkPolicy.from.http[0].ipBlock.cidr=192.0.2.0/24", "networkPolicy.enabled=true"},
 		{"externalAccess.enabled=true,externalAccess.domain=d,externalAccess.nodePorts={1,2,3},externalAccess.loadBalancerSourceRanges={192.0.2.0/24}", "node ports"},
 		{"externalAccess.enabled=true,externalAccess.domain=d,externalAccess.nodePorts={1,2,3},externalAccess.bootstrap.enabled=true", "needs a nodePort"},
@@ -229,7 +239,7 @@ func TestAsSubchart(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("helm", "template", "shop", parent, "--kube-version", "1.28.0").CombinedOutput()
+	out, err := exec.Command("helm", "template", "shop", parent, "--kube-version", "1.28.0", "--set=kafka.auth.existingSecret=users,kafka.auth.existingNodeSecret=nodes").CombinedOutput()
 	if err != nil || strings.Contains(string(out), `name: "shop"`) {
 		t.Fatalf("no object may have the parent's name: %v\n%s", err, out)
 	}

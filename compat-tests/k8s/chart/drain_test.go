@@ -3,6 +3,7 @@ package chart
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,10 +16,18 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// installed plays an API server that has the release with three controllers and three more brokers. It returns the flags with which
-// Helm's lookup asks that server.
+// installed plays an API server that has the release with three controllers and three more brokers. It returns the flags of an upgrade.
 func installed(t *testing.T, readyPods int) []string {
-	configMap, err := json.Marshal(render(t, everything, "--set=broker.replicaCount=3")["ConfigMap/kafka"])
+	set := fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"StatefulSet","status":{"readyReplicas":%d}}`, readyPods)
+	return append(apiServer(t, map[string]string{statefulSetPath: set}, everything, "--set=broker.replicaCount=3"), everything)
+}
+
+const statefulSetPath = "/apis/apps/v1/namespaces/ns/statefulsets/kafka"
+
+// apiServer plays an API server that has the objects at these paths, and the ConfigMap of a release with these values. It returns the
+// flags with which Helm's lookup asks that server.
+func apiServer(t *testing.T, objects map[string]string, values ...string) []string {
+	configMap, err := json.Marshal(render(t, values...)["ConfigMap/kafka"])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,11 +36,11 @@ func installed(t *testing.T, readyPods int) []string {
 		"/api":                                   `{"kind":"APIVersions","versions":["v1"]}`,
 		"/api/v1/namespaces/ns/configmaps/kafka": string(configMap),
 		"/api/v1/namespaces/ns/secrets":          `{"apiVersion":"v1","kind":"SecretList","items":[]}`,
-		"/apis/apps/v1/namespaces/ns/statefulsets/kafka": fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"StatefulSet","status":{"readyReplicas":%d}}`, readyPods),
 	}
+	maps.Copy(responses, objects)
 	var groups []string
 	for group, kinds := range map[string][]string{
-		"": {"ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "ServiceAccount"}, "apps": {"StatefulSet"}, "policy": {"PodDisruptionBudget"},
+		"": {"ConfigMap", "Pod", "Secret", "PersistentVolumeClaim", "Service", "ServiceAccount"}, "apps": {"StatefulSet"}, "policy": {"PodDisruptionBudget"},
 		"networking.k8s.io": {"NetworkPolicy"}, "cert-manager.io": {"Certificate"}, "monitoring.coreos.com": {"ServiceMonitor"},
 	} {
 		version, path := "v1", "/api/v1"
@@ -61,7 +70,7 @@ func installed(t *testing.T, readyPods int) []string {
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return []string{everything, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig=" + file}
+	return []string{"--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig=" + file}
 }
 
 func TestFewerBrokersAreDrainedFirst(t *testing.T) {

@@ -23,7 +23,7 @@ func TestReleasedChartNamesTheReleasedImage(t *testing.T) {
 		"global.imageRegistry=own.example.org": "own.example.org/gregor:1.2.3",
 		"image.repository=own.example.org/a":   "own.example.org/a:1.2.3",
 	} {
-		out, err := exec.Command("helm", "template", "kafka", dir+"/dist/gregor-1.2.3.tgz", "--kube-version=1.28.0", "--set="+values).CombinedOutput()
+		out, err := exec.Command("helm", "template", "kafka", dir+"/dist/gregor-1.2.3.tgz", "--kube-version=1.28.0", passwords, "--set="+values).CombinedOutput()
 		if all := strings.Count(string(out), " image: "); err != nil || all == 0 || strings.Count(string(out), ` image: "`+want+`"`) != all {
 			t.Errorf("%s: not all containers have %s: %v", values, want, err)
 		}

@@ -113,7 +113,7 @@ func TestRefusedBucketValues(t *testing.T) {
 
 func TestDrillProvisionsNoTopics(t *testing.T) {
 	const values = ",replicaCount=1,restore.drill=true,provisioning.topics[0].name=t,provisioning.topics[0].replicationFactor=3"
-	if out, err := template("--set=" + withBucket + "," + restoreAt + values); err != nil || strings.Contains(out, "create.topics") {
+	if out, err := template(passwords, "--set="+withBucket+","+restoreAt+values); err != nil || strings.Contains(out, "create.topics") {
 		t.Errorf("%v, %.300s", err, out)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
@@ -51,11 +50,11 @@ func apiRows(g *guarded) (rows []apiRow) {
 
 func signedInRows() []accessRow {
 	ofBob := auth.TokenHMAC(delegationSecret, "of-bob")
-	createTokens := step{right{metadata.ACLCreateTokens, metadata.ACLUser, "User:carol"}, kerr.DelegationTokenAuthorizationFailed.Code}
 	return []accessRow{
+		// No ACL lets a client with groups create a token.
 		{"for another user", []int16{3}, func(int16) kmsg.Request {
 			return &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: new("carol")}
-		}, []step{createTokens}},
+		}, nil},
 		{"for the client", []int16{1, 3}, plain(kmsg.CreateDelegationToken), nil},
 		{"of another user", []int16{1, 2}, func(int16) kmsg.Request { return &kmsg.RenewDelegationTokenRequest{HMAC: ofBob} }, nil},
 		{"of another user", []int16{1, 2}, func(int16) kmsg.Request { return &kmsg.ExpireDelegationTokenRequest{HMAC: ofBob} }, nil},

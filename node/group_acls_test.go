@@ -170,3 +170,29 @@ func TestGroupACLsHoldAtTheRegistrysLeader(t *testing.T) {
 		}
 	})
 }
+
+// A delegation token has no groups, so it would escape each DENY for a group.
+func TestSessionWithGroupsCreatesNoDelegationToken(t *testing.T) {
+	issuer := startIssuer(t)
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		g := issuer.startForMember(t, c, "delegation.token.secret.key="+delegationSecret)
+		create := func() *kmsg.CreateDelegationTokenResponse {
+			return g.Ask(&kmsg.CreateDelegationTokenRequest{}, 3).(*kmsg.CreateDelegationTokenResponse)
+		}
+		if code := create().ErrorCode; code != kerr.DelegationTokenRequestNotAllowed.Code || len(g.node.Image().Tokens().All()) > 0 {
+			t.Fatalf("a member gets %v", kerr.ErrorForCode(code))
+		}
+		c.AwaitLine("the client's OAuth token has groups")
+
+		presentToken(g.Client, issuer.member())
+		created := create()
+		if created.ErrorCode != 0 {
+			t.Fatalf("a user without groups gets %v", kerr.ErrorForCode(created.ErrorCode))
+		}
+		presentToken(g.Client, issuer.member("team"))
+		expired := g.Ask(&kmsg.ExpireDelegationTokenRequest{HMAC: created.HMAC, ExpiryPeriodMillis: -1}, 2).(*kmsg.ExpireDelegationTokenResponse)
+		if expired.ErrorCode != 0 {
+			t.Errorf("a member cannot expire an earlier token: %v", kerr.ErrorForCode(expired.ErrorCode))
+		}
+	})
+}

@@ -23,7 +23,7 @@ func createDelegationToken(b *Broker, r *Request) (kmsg.Response, error) {
 	owner := tokenOwner(r, req)
 	resp.PrincipalType, resp.PrincipalName = owner.Type, owner.Name
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Principal.Type, r.Principal.Name
-	if err := tokensAllowed(b, r); err != nil {
+	if err := mayCreateToken(b, r); err != nil {
 		resp.ErrorCode = err.Code
 		return resp, nil
 	}

@@ -23,6 +23,10 @@ func incidentDetail(r *Request, resp kmsg.Response, f *Failure, now time.Time) s
 	switch resp := resp.(type) {
 	case *kmsg.AlterConfigsResponse, *kmsg.IncrementalAlterConfigsResponse, *kmsg.DescribeConfigsResponse:
 		return "" // the message may repeat a password
+	case *kmsg.CreateDelegationTokenResponse:
+		if resp.ErrorCode == kerr.DelegationTokenRequestNotAllowed.Code && !r.Conn.Groups.IsZero() {
+			return groupsPreventToken
+		}
 	case *produceResponse:
 		// The response has no message for most errors. That of a failed disk may name another topic's file.
 		if e := kerr.TypedErrorForCode(protocol.Code(resp.failed)); e != nil && e.Message == f.Code && len(resp.Topics) == 1 && e != kerr.KafkaStorageError {

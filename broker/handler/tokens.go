@@ -25,6 +25,18 @@ func tokensAllowed(b *Broker, r *Request) *kerr.Error {
 	return nil
 }
 
+// groupsPreventToken explains the error of mayCreateToken in the log, because the response has no message.
+const groupsPreventToken = "the client's OAuth token has groups, and a delegation token would escape each DENY for these groups; " +
+	"let the application authenticate with OAuth, or as a SCRAM user"
+
+// mayCreateToken is tokensAllowed for a new token. A client with groups may still describe, renew and expire tokens.
+func mayCreateToken(b *Broker, r *Request) *kerr.Error {
+	if err := tokensAllowed(b, r); err != nil || r.Conn.Groups.IsZero() {
+		return err
+	}
+	return kerr.DelegationTokenRequestNotAllowed
+}
+
 func (b *Broker) tokenSecret() string { return b.Config.String("delegation.token.secret.key") }
 
 // tokenOf finds the token that somebody shows, nil if there is none.

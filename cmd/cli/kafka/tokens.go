@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -116,6 +119,11 @@ func createToken(ctx context.Context, c *call, admin *cli.Admin) error {
 	t, err := req.RequestWith(ctx, admin)
 	if err == nil {
 		err = cli.Refusal(t.ErrorCode, nil)
+	}
+	// The response has no message, and Kafka's text for the code names only Kafka's causes.
+	if errors.Is(err, kerr.DelegationTokenRequestNotAllowed) && strings.EqualFold(c.adminProperties["sasl.mechanism"], auth.OAuthBearer) {
+		err = cli.Refusal(t.ErrorCode, new("A client whose OAuth token has groups cannot create a delegation token, which would escape each DENY "+
+			"for these groups. Let the application authenticate with OAuth, or as a SCRAM user."))
 	}
 	if err != nil {
 		return err

@@ -161,7 +161,7 @@ func TestConsoleChangesAccess(t *testing.T) {
 			t.Errorf("%d of two entries are left", n)
 		}
 
-		const user = "user=alice&mechanism=SCRAM-SHA-512&password=s3cret&again="
+		const user = "user=alice&password=s3cret&again="
 		if page := u.sends("/ui/access/user", user+"other", "Nothing was changed"); strings.Contains(page, "s3cret") {
 			t.Error("the page has the password")
 		}
@@ -191,14 +191,14 @@ func TestConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		u := startConsoleUser(t, c)
 		u.grant(clusterRight(metadata.ACLAlter))
-		u.sends("/ui/access/user", "user=+alice&mechanism=SCRAM-SHA-512&password=hers&again=hers")
+		u.sends("/ui/access/user", "user=+alice&password=hers&again=hers")
 		spaced := metadata.ScramUpsertion{
 			ScramID: metadata.ScramID{User: "alice ", Mechanism: metadata.ScramSHA512}, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 64),
 		}
 		if made, err := u.node.Controller.AlterScram(t.Context(), nil, []metadata.ScramUpsertion{spaced}); err != nil || made[0].Err != nil {
 			t.Fatal(made, err)
 		}
-		u.sends("/ui/access/user", "user=alice+&mechanism=SCRAM-SHA-512&password=new&again=new")
+		u.sends("/ui/access/user", "user=alice+&change=1&password=new&again=new")
 		for user, password := range map[string]string{"alice": "hers", "alice ": "new"} {
 			if _, err := u.node.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), user, password); err != nil {
 				t.Errorf("%q: %v", user, err)

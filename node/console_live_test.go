@@ -66,8 +66,11 @@ func (w *watcher) setPassword(password string) {
 	w.t.Helper()
 	n := w.Node(1)
 	before := n.Parts().Gate.Stamp("alice")
-	n.Do(http.MethodPost, "/ui/access/user",
-		"user=alice&mechanism=SCRAM-SHA-256&password="+password+"&again="+password, "Content-Type", "application/x-www-form-urlencoded")
+	form := "user=alice&password=" + password + "&again=" + password
+	if len(n.Image().Scram().IDs()) > 0 {
+		form += "&change=1"
+	}
+	n.Do(http.MethodPost, "/ui/access/user", form, "Content-Type", "application/x-www-form-urlencoded")
 	w.Node(1).Await("the password", func(*metadata.Image) bool { return n.Parts().Gate.Stamp("alice") != before })
 }
 

@@ -48,7 +48,7 @@ var queries = map[string]string{
 	"/ui/new-schema/check":   "subject=t-value&schema=%22int%22",
 	"/ui/access/acl":         "principal=bob&permission=allow&type=topic&pattern=literal&operation=read",
 	"/ui/access/quota":       "user=bob&key=producer_byte_rate",
-	"/ui/access/user":        "user=bob&mechanism=SCRAM-SHA-512",
+	"/ui/access/user":        "user=bob",
 }
 
 // revealingTexts are in a response only with, or only without, some permission.

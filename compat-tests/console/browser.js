@@ -47,6 +47,15 @@ async function submit(page, at, fields, button, expected) {
   assert.match(await page.innerText("main"), expected);
 }
 
+// clickableInEveryWindow fails if a control of the menu is hidden, covered or cannot be scrolled into view.
+async function clickableInEveryWindow(page, selector) {
+  const before = page.viewportSize();
+  for (const size of [{ width: 320, height: 560 }, phone, { width: 896, height: 800 }, { width: 932, height: 380 }, before]) {
+    await page.setViewportSize(size);
+    await page.locator(selector).click({ trial: true, timeout: 5000 });
+  }
+}
+
 async function useSchemas(page) {
   const total = { name: "total", type: { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 } };
   const due = { name: "due", type: { type: "int", logicalType: "date" } };
@@ -61,7 +70,7 @@ async function useSchemas(page) {
 }
 
 async function addAccess(page, user) {
-  await submit(page, "/access/user", { "#user": user, "#password": "secret", "#again": "secret" }, "Set", /password was set/);
+  await submit(page, "/access/user", { "#user": user, "#password": "secret", "#again": "secret" }, "Create", /password was set/);
   const suspect = user === attack; // the name begins with a quote
   await submit(page, "/access/acl", { "#principal": user, "[value=read]": true, "#name": "orders" }, "Add", suspect ? /Check this ACL/ : /ACLs were added/);
   if (suspect) await submit(page, "", { "[name=unchecked]": true }, "Add", /ACLs were added/);
@@ -288,6 +297,7 @@ async function behindProxy(open) {
   await checkLinks(live);
   done("a written record appears unchanged in the live list");
 
+  await clickableInEveryWindow(page, "text=Log out");
   await page.click("text=Log out");
   await page.waitForURL(site + "/login");
   assert.deepEqual(await page.context().cookies(), []);

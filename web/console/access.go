@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 type aclRow struct{ Principal, Host, Operation, Permission, Type, Pattern, Name string }
@@ -81,16 +84,35 @@ func (v *visit) acls(query string) ([]aclRow, error) {
 	var rows []aclRow
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
-			row := aclRow{a.Principal, a.Host, wordOf(a.Operation), words(a.PermissionType.String()), words(r.ResourceType.String()), words(r.ResourcePatternType.String()), r.ResourceName}
-			if contains(row.Principal, query) || contains(row.Name, query) {
-				rows = append(rows, row)
-			}
+			rows = append(rows, aclRow{a.Principal, a.Host, wordOf(a.Operation), words(a.PermissionType.String()), words(r.ResourceType.String()), words(r.ResourcePatternType.String()), r.ResourceName})
 		}
 	}
+	rows = v.searchACLs(rows, query)
 	slices.SortFunc(rows, func(a, b aclRow) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Operation, b.Operation))
 	})
 	return rows, failed(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// searchACLs keeps the ACLs that contain the query, and those that apply to a resource or a user of that name through a prefix or a wildcard.
+func (v *visit) searchACLs(rows []aclRow, query string) []aclRow {
+	const userPrefix = auth.UserType + ":"
+	isPrincipal := strings.HasPrefix(query, userPrefix) || strings.HasPrefix(query, "Group:")
+	// Any name may be that of a user of the identity provider. A topic's name counts as one only if it is known as a user's name too.
+	isTopic := v.img.Topic(query) != nil && (v.sees == nil || v.sees(query))
+	mayBeUser := !isTopic || slices.ContainsFunc(rows, func(r aclRow) bool { return r.Principal == userPrefix+query }) ||
+		slices.ContainsFunc(v.img.Scram().IDs(), func(id metadata.ScramID) bool { return id.User == query })
+	return slices.DeleteFunc(rows, func(r aclRow) bool {
+		return !(contains(r.Principal, query) || contains(r.Name, query) || !isPrincipal && r.covers(query) || mayBeUser && r.Principal == userPrefix+"*")
+	})
+}
+
+// covers reports whether the ACL's prefix or wildcard applies to a resource.
+func (r aclRow) covers(name string) bool {
+	if r.Pattern == wordOf(kmsg.ACLResourcePatternTypePrefixed) {
+		return strings.HasPrefix(name, r.Name)
+	}
+	return r.Name == "*"
 }
 
 func (v *visit) users() ([]userRow, error) {
@@ -102,7 +124,7 @@ func (v *visit) users() ([]userRow, error) {
 	for _, r := range resp.Results {
 		row := userRow{Name: r.User}
 		for _, c := range r.CredentialInfos {
-			row.Mechanisms = append(row.Mechanisms, map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}[c.Mechanism])
+			row.Mechanisms = append(row.Mechanisms, mechanismOf(c))
 		}
 		rows = append(rows, row)
 	}

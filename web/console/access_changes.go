@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
@@ -33,10 +32,8 @@ var (
 	aclPatterns    = []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed}
 	aclPermissions = []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}
 
-	// scramMechanisms are in the order of their numbers, which begin with 1.
-	scramMechanisms = []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}
-	quotaKeys       = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
-	quotaEntities   = []string{"user", "client-id", "ip"}
+	quotaKeys     = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+	quotaEntities = []string{"user", "client-id", "ip"}
 )
 
 func wordOf(choice fmt.Stringer) string {
@@ -66,13 +63,12 @@ func accessForm(template, title string) page {
 	return func(v *visit) (*view, error) {
 		return &view{template: template, Title: title, Section: "access", Body: map[string]any{
 			"Form": v.Form, "Types": wordsOf(aclTypes), "Operations": wordsOf(aclOperations), "Patterns": wordsOf(aclPatterns),
-			"Permissions": wordsOf(aclPermissions), "Mechanisms": scramMechanisms, "Keys": quotaKeys,
-			"Enabled": v.site.o.Logins.Mechanisms,
+			"Permissions": wordsOf(aclPermissions), "Keys": quotaKeys,
 		}}, nil
 	}
 }
 
-var aclForm, userForm, quotaForm = accessForm("acl", "New ACL"), accessForm("user", "Set a password"), accessForm("quota", "Set a quota")
+var aclForm, quotaForm = accessForm("acl", "New ACL"), accessForm("quota", "Set a quota")
 
 func aclOf(form url.Values, operation string) (kmsg.CreateACLsRequestCreation, error) {
 	acl := kmsg.CreateACLsRequestCreation{
@@ -140,61 +136,6 @@ func deleteACL(v *visit) (string, error) {
 		}
 	}
 	return "/ui/access?done=acl-deleted", err
-}
-
-// mechanism is the number of the form's mechanism. Brokers refuse the 0 of an unknown one.
-func (v *visit) mechanism() int8 {
-	return int8(slices.Index(scramMechanisms, v.FormValue("mechanism")) + 1)
-}
-
-// meantUser is the form's user. Spaces around the name are a slip, unless there is a user who has them.
-func (v *visit) meantUser() string {
-	typed := v.FormValue("user")
-	if v.hasPassword(typed) {
-		return typed
-	}
-	return v.trimmed("user")
-}
-
-func (v *visit) hasPassword(user string) bool {
-	return slices.ContainsFunc(v.img.Scram().IDs(), func(id metadata.ScramID) bool { return id.User == user })
-}
-
-func setPassword(v *visit) (string, error) {
-	const iterations = 4096
-	password, salt := v.PostFormValue("password"), []byte(rand.Text())
-	if password == "" || password != v.PostFormValue("again") {
-		return "", errors.New("Type the same password twice.")
-	}
-	if user := v.meantUser(); strings.HasPrefix(user, "User:") && !v.hasPassword(user) {
-		return "", errors.New("A password takes the user’s name without “User:”.")
-	}
-	salted, err := auth.SaltPassword(v.FormValue("mechanism"), password, salt, iterations)
-	if err != nil {
-		return "", err
-	}
-	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-		{Name: v.meantUser(), Mechanism: v.mechanism(), Iterations: iterations, Salt: salt, SaltedPassword: salted},
-	}
-	return "/ui/access?done=password-set", v.alterCredentials(req)
-}
-
-func deletePassword(v *visit) (string, error) {
-	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: v.FormValue("user"), Mechanism: v.mechanism()}}
-	return "/ui/access?done=password-deleted", v.alterCredentials(req)
-}
-
-func (v *visit) alterCredentials(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
-	resp, err := ask[*kmsg.AlterUserSCRAMCredentialsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Results {
-		err = failed(r.ErrorCode, r.ErrorMessage)
-	}
-	return err
 }
 
 // quotaEntity reads whom a quota is for. An entity's name is in the field of its type, and the field

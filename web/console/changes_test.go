@@ -195,7 +195,7 @@ func TestFormsReportInputThatMissesItsTarget(t *testing.T) {
 	shows(t, s, "/ui/access/acl", "two phase commit")
 	submits(t, s, "/ui/access/quota", "user=*&key=producer_byte_rate&value=1", "no wildcards")
 	submits(t, s, "/ui/access/quota", "user=User:bob&key=producer_byte_rate&value=1", "name without")
-	submits(t, s, "/ui/access/user", "user=User:bob&mechanism=SCRAM-SHA-512&password=x&again=x", "name without")
+	submits(t, s, "/ui/access/user", "user=User:bob&password=x&again=x", "name without")
 	submits(t, s, "/ui/brokers/1/maintain", "shown=drain", "mode has changed")
 	shows(t, s, "/ui/group/reset?id=billing&to=time&value=2099-01-01+00:00", "is in the future")
 	shows(t, s, "/ui/group/reset?id=billing&to=offset&value=99999999999", "is outside the log")

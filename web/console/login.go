@@ -108,10 +108,14 @@ func (s *Site) tokenHolder(r *http.Request) (auth.Identity, error) {
 	return auth.Identity{Principal: auth.Anonymous}, nil
 }
 
-// session finds a login whose password has not changed since.
+// session finds a login whose user's password has not changed since.
 func (s *Site) session(r *http.Request) (login, bool) {
 	l, ok := s.sessions.find(r)
-	return l, ok && l.stamp == s.stamp(l.user)
+	if ok && l.stamp != s.stamp(l.user) {
+		s.sessions.forget(r) // for good, because the stamp of a user without a password can return
+		return login{}, false
+	}
+	return l, ok
 }
 
 // behindLogin guards a page that changes passwords, ACLs or quotas.
@@ -167,7 +171,8 @@ func (s *Site) login(w http.ResponseWriter, v *visit) *view {
 		if !s.sessions.useLink(link, s.o.Now()) {
 			return v.loginPage(errors.New("The link is no longer valid. Request a new one."))
 		}
-		s.sessions.begin(w, v.Request, login{who: s.o.Logins.Operator}, s.o.Now())
+		operator := s.o.Logins.Operator
+		s.sessions.begin(w, v.Request, login{who: operator, user: operator.Name, stamp: s.stamp(operator.Name)}, s.o.Now())
 		return &view{redirect: "/ui/"}
 	}
 	if s.o.Logins.Check == nil {

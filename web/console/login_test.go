@@ -37,7 +37,10 @@ func (g *guest) do(method, path, form string, header ...string) *httptest.Respon
 	}
 	rec := httptest.NewRecorder()
 	g.site.ServeHTTP(rec, r)
-	g.cookies = append(g.cookies, rec.Result().Cookies()...)
+	// Unlike a browser, a guest keeps its cookie at a logout, to see whether the session has ended.
+	if set := rec.Result().Cookies(); len(set) > 0 && set[0].Value != "" {
+		g.cookies = set
+	}
 	return rec
 }
 
@@ -163,6 +166,10 @@ func TestLogin(t *testing.T) {
 		t.Errorf("logged in with a password that was changed since: %d", rec.Code)
 	}
 	password = "first"
+	if rec := g.do("GET", "/ui/", ""); rec.Code != http.StatusSeeOther {
+		t.Errorf("an ended session has returned: %d", rec.Code)
+	}
+	g.do("POST", "/ui/login", "user=alice&password=right")
 	g.do("POST", "/ui/logout", "")
 	if rec := g.do("GET", "/ui/", ""); rec.Code != http.StatusSeeOther {
 		t.Errorf("after the logout: %d", rec.Code)
@@ -214,6 +221,23 @@ func TestCookieIsSecureBehindAProxyWithTLS(t *testing.T) {
 		g := &guest{t: t, site: s, host: "kafka.example.com", remote: "192.0.2.7:1"}
 		if g.do("POST", "/ui/login", "user=alice&password=right", header[:]...); g.cookies[0].Secure != secure {
 			t.Errorf("%v: %+v", header, g.cookies[0])
+		}
+	}
+}
+
+func TestSecondLoginEndsTheFirstSession(t *testing.T) {
+	s := newWorld(t, 1).site()
+	s.o.Logins.Check = func(_ context.Context, _ netip.Addr, user, _ string) (auth.Principal, error) {
+		return auth.User(user), nil
+	}
+	g := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
+	g.do("POST", "/ui/login", "user=alice&password=right")
+	first := g.cookies[0]
+	g.do("POST", "/ui/login", "user=bob&password=right")
+	for i, cookie := range []*http.Cookie{first, g.cookies[0]} {
+		g.cookies = []*http.Cookie{cookie}
+		if valid := strings.Contains(g.do("GET", "/ui/", "").Body.String(), "Log out"); valid != (i == 1) {
+			t.Errorf("the cookie of login %d is valid: %t", i+1, valid)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type sessions struct {
 
 type login struct {
 	who auth.Principal
-	// user is the name that was given, empty where a link was; stamp is its Logins.Stamp.
+	// user is the name that was given, or that of Logins.Operator after a link; stamp is its Logins.Stamp.
 	user, stamp string
 	until       time.Time
 }
@@ -74,7 +74,9 @@ func (s *sessions) find(r *http.Request) (login, bool) {
 	return l, ok && s.now().Before(l.until)
 }
 
+// begin ends the browser's previous session, which nobody could end once its cookie is replaced.
 func (s *sessions) begin(w http.ResponseWriter, r *http.Request, l login, now time.Time) {
+	s.forget(r)
 	secret := newSecret()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,12 +97,16 @@ func (s *sessions) begin(w http.ResponseWriter, r *http.Request, l login, now ti
 }
 
 func (s *sessions) end(w http.ResponseWriter, r *http.Request) {
+	s.forget(r)
+	s.setCookie(w, r, "", -1)
+}
+
+func (s *sessions) forget(r *http.Request) {
 	if c, err := r.Cookie(cookieName(r)); err == nil {
 		s.mu.Lock()
 		delete(s.known, c.Value)
 		s.mu.Unlock()
 	}
-	s.setCookie(w, r, "", -1)
 }
 
 func (s *sessions) setCookie(w http.ResponseWriter, r *http.Request, value string, age int) {

@@ -61,6 +61,7 @@
 //	follow_cuts/<n>         where the logs ended at the switch (cutover)
 //	follow_copied           which ACLs and quotas came from the source
 //	follow_left             which ACLs came from the source of the links that were removed after their cutovers
+//	follow_users            which SCRAM credentials the source has and had (follow_users.go)
 //	backup                  the restore points in the bucket (backup_state.go)
 //	balancer                the times of outages and reassignments (balancer_memory.go)
 //	restore/...             the last restore from a backup (restore.go)

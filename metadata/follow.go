@@ -84,6 +84,8 @@ type Link struct {
 	// Access says that ACLs and quotas are copied.
 	Access bool `json:"access,omitempty"`
 	Paused bool `json:"paused,omitempty"`
+	// Resumes counts the ends of pauses. A broker may skip the image with the paused link, and still has to notice the pause.
+	Resumes int `json:"resumes,omitempty"`
 	// SourceLoss says what the source has lost, if the link has paused itself for that reason.
 	SourceLoss string `json:"sourceLoss,omitempty"`
 	// AcceptsLoss is set for a while after such a link is resumed. The link then repeats the source's losses.
@@ -159,6 +161,7 @@ type followState struct {
 	cutoverOffsets [cutoverBuckets]cutoverRecord
 	copied         copiedRecord
 	left           copiedRecord
+	users          sourceUsersRecord
 }
 
 // Link returns the cluster's link, nil if it has none. It must not be written.
@@ -236,6 +239,8 @@ func (e *editor) putFollow(kv KV) (err error) {
 		f.copied, err = decode[copiedRecord](kv)
 	case kv.Key == keyLeft:
 		f.left, err = decode[copiedRecord](kv)
+	case kv.Key == keySourceUsers:
+		f.users, err = decode[sourceUsersRecord](kv)
 	case kv.Key == keyLinksEver:
 		var r linksEverRecord
 		r, err = decode[linksEverRecord](kv)
@@ -255,6 +260,8 @@ func (e *editor) delFollow(key string) {
 		f.copied = copiedRecord{}
 	case key == keyLeft:
 		f.left = copiedRecord{}
+	case key == keySourceUsers:
+		f.users = sourceUsersRecord{}
 	}
 }
 
@@ -426,6 +433,7 @@ func RemoveLink(img *Image, id string, state LinkState) (Outcome, []Plan) {
 		plans = append(plans, Plan{Commit: []Change{rememberCopied(img)}})
 	}
 	last := append(putCutoverOffsets(img, nil), Change{Op: Op{Kind: OpDelete, Key: keyCopied}, Expect: Unchecked},
+		Change{Op: Op{Kind: OpDelete, Key: keySourceUsers}, Expect: Unchecked},
 		Change{Op: Op{Kind: OpDelete, Key: prefixLinks + l.Name}, Expect: l.Revision})
 	return Outcome{}, append(plans, Plan{Commit: last})
 }

@@ -31,10 +31,7 @@ type copiedRecord struct {
 
 func (r copiedRecord) version() int { return r.V }
 
-func (r copiedRecord) has(digest string) bool {
-	_, found := slices.BinarySearch(r.Digests, digest)
-	return found
-}
+func (r copiedRecord) has(digest string) bool { return inSorted(r.Digests, digest) }
 
 // HasCopiedACLs says whether an ACL that came from the source is here.
 func (i *Image) HasCopiedACLs() bool {
@@ -74,6 +71,8 @@ type SourceAccess struct {
 	Quotas  []QuotaAlteration
 	// Groups has the settings by group. The caller has validated them.
 	Groups map[string]map[string]string
+	// Credentials are the source's SCRAM credentials. They are not copied, but remembered for Image.SourceUser.
+	Credentials []ScramID `json:"Credentials"`
 }
 
 // SyncAccess decides on making the copied ACLs and quotas those of the source. The outcome names the
@@ -91,7 +90,7 @@ func SyncAccess(img *Image, link string, source SourceAccess) (Outcome, []Plan) 
 		list := Change{Op: Op{Kind: OpPut, Key: keyCopied, Value: encode(copiedRecord{V: 1, Digests: digests})}, Expect: Unchecked}
 		plans = slices.Insert(plans, 0, Plan{Commit: []Change{list}})
 	}
-	return s.outcome, plans
+	return s.outcome, append(sourceUsersPlans(img, source.Credentials), plans...)
 }
 
 // accessSync is one comparison of ACLs and quotas.

@@ -56,3 +56,36 @@ func TestSyncWritesANewDenyFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceUsersOutlastUnknownAndOversizedListings(t *testing.T) {
+	link := func(id string) Plan {
+		return Plan{Commit: []Change{putLink(Link{Name: "old", ID: id, State: LinkShadow}, Unchecked)}}
+	}
+	img := committed(t, imageOf(t, keyCluster, clusterRecord{Features: map[string]int16{ElectionFeature: 1}}), link("1"))
+	bob, crowd := ScramID{"bob", ScramSHA512}, make([]ScramID, MaxCopiedAccess)
+	for i := range crowd {
+		crowd[i] = ScramID{fmt.Sprint(i), ScramSHA256}
+	}
+	for i, step := range []struct {
+		listed           []ScramID
+		present, deleted int
+		tooMany          bool
+	}{
+		{listed: []ScramID{bob}, present: 1},
+		{listed: nil, present: 1},
+		{listed: []ScramID{}, deleted: 1},
+		{listed: crowd, deleted: 1, tooMany: true},
+		{listed: []ScramID{bob}, present: 1},
+	} {
+		_, plans := SyncAccess(img, "1", SourceAccess{Credentials: step.listed})
+		img = committed(t, img, plans...)
+		u := img.SourceUser("bob")
+		if len(u.Present) != step.present || len(u.Deleted) != step.deleted || img.HasTooManySourceUsers() != step.tooMany ||
+			img.KnowsSourceUsers(step.listed) != (step.listed != nil) {
+			t.Errorf("step %d: %+v, too many: %t", i, u, img.HasTooManySourceUsers())
+		}
+	}
+	if u := committed(t, img, link("2")).SourceUser("bob"); len(u.Present) > 0 {
+		t.Errorf("another link knows %+v", u)
+	}
+}

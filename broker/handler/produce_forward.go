@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -25,8 +26,10 @@ type ForwardRequest struct {
 	Conn                *ConnInfo
 	Principal, ClientID string
 	Groups              auth.Groups
-	Timeout             time.Duration
-	Batches             []ForwardedBatch
+	// MayWrite decides by the current ACLs, which may have changed while the request has waited. It is valid until Forward returns.
+	MayWrite func(topic string) bool
+	Timeout  time.Duration
+	Batches  []ForwardedBatch
 }
 
 // ForwardedBatch is the records for one partition, and their outcome.
@@ -92,6 +95,7 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 	ctx, done := r.holdFor(max(timeout/2, time.Second))
 	defer done()
 	req := &ForwardRequest{Conn: r.Conn, Principal: r.Conn.Principal, Groups: r.Conn.Groups, ClientID: r.Header.ClientID, Timeout: timeout}
+	req.MayWrite = r.stillMayWrite
 	size := 0
 	for i := range c.plan {
 		w := &c.plan[i]
@@ -114,6 +118,12 @@ func (c *produceCall) forward(b *Broker, r *Request, now time.Time) {
 	if c.req.Acks == 0 && !c.forwarded.decided() && r.Conn.maySkipWait(size) {
 		c.skipForwardWait()
 	}
+}
+
+// stillMayWrite bypasses the decisions that the request has cached.
+func (r *Request) stillMayWrite(topic string) bool {
+	a := r.access.Authorizer
+	return a == nil || a.Decide(r.access.Client, access.Question{Operation: metadata.ACLWrite, Type: metadata.ACLTopic, Name: topic}).Allowed
 }
 
 // prepareForward waits until a batch may be forwarded, or returns its error.

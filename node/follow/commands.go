@@ -221,6 +221,9 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 	next := *link
 	if c.Paused != nil && *c.Paused != link.Paused {
 		next.Paused, next.AcceptsLoss, next.SourceLoss = *c.Paused, link.SourceLoss != "", ""
+		if !next.Paused {
+			next.Resumes++
+		}
 	}
 	if c.Rate != nil {
 		next.Rate = *c.Rate

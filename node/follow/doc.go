@@ -42,8 +42,8 @@
 // # Moving applications before the cutover
 //
 // An application may move to this cluster before the cutover. Package forward then writes the application's batches
-// to the source (forward.go), as far as the access rules allow (forward_risks.go, forward_acls.go). move_group.go
-// moves a consumer group, and migration.go reports which applications have moved.
+// to the source (forward.go), as far as the access rules allow (forward_risks.go, forward_acls.go, forward_users.go).
+// move_group.go moves a consumer group, and migration.go reports which applications have moved.
 //
 // # Commands
 //

@@ -52,6 +52,10 @@ func (n *session) denial(req *handler.ForwardRequest, topic string) string {
 	if r, found := n.riskOfClient(link, req, topic); found {
 		return r.String()
 	}
+	// The request may have been authorized before the link copied the ACLs that the checks above vouch for.
+	if req.MayWrite != nil && !req.MayWrite(topic) {
+		return "The client has lost WRITE on the topic."
+	}
 	return ""
 }
 

@@ -16,10 +16,11 @@ const (
 	riskAllowEveryone    = "allow-everyone"
 	riskDifferentACLs    = "different-acls"
 	riskDifferentGroups  = "different-groups"
+	riskDeletedUsers     = "deleted-users"
 	riskOldProducerIDs   = "old-producer-ids"
 )
 
-var riskNames = []string{riskNoAuthentication, riskNoAuthorizer, riskAllowEveryone, riskDifferentACLs, riskDifferentGroups, riskOldProducerIDs}
+var riskNames = []string{riskNoAuthentication, riskNoAuthorizer, riskAllowEveryone, riskDifferentACLs, riskDifferentGroups, riskDeletedUsers, riskOldProducerIDs}
 
 const anonymousUser = "User:ANONYMOUS"
 
@@ -51,10 +52,13 @@ func (n *session) stoppingRisk(link *metadata.Link) (_ risk, found bool) {
 	if risks := n.brokerRisks(link.AcceptedRisks); len(risks) > 0 {
 		return risks[0], true
 	}
+	if n.o.Cluster.Image().HasTooManySourceUsers() && !accepts(link, riskDeletedUsers) {
+		return tooManyUsers, true
+	}
 	if !n.enforcesSourceACLs(link) {
 		return risk{}, false
 	}
-	cause := n.knownACLs.Load().problem()
+	cause := n.knownACLs.Load().problem(link)
 	return risk{riskDifferentACLs, cause}, cause != ""
 }
 
@@ -68,6 +72,11 @@ func (n *session) riskOfClient(link *metadata.Link, req *handler.ForwardRequest,
 	if req.Principal == anonymousUser && !accepts(link, riskNoAuthentication) { // on the listener between the brokers
 		return risk{riskNoAuthentication, "The client has not authenticated"}, true
 	}
+	// The image is loaded second, so that it has all that the comparison vouches for.
+	comparison := n.knownACLs.Load()
+	if r, found := deletedUserRisk(n.o.Cluster.Image(), link, comparison, req.Principal); found {
+		return r, true
+	}
 	if !n.enforcesSourceACLs(link) {
 		return risk{}, false
 	}
@@ -75,10 +84,10 @@ func (n *session) riskOfClient(link *metadata.Link, req *handler.ForwardRequest,
 	concerns := func(a metadata.ACL) bool {
 		return coversTopic(a, topic) && (a.Permission == metadata.ACLDeny || req.Groups.Has(a.Principal))
 	}
-	if r, found := n.groupsRisk(n.knownACLs.Load(), concerns); found && !accepts(link, r.Name) {
+	if r, found := n.groupsRisk(comparison, concerns); found && !accepts(link, r.Name) {
 		return r, true
 	}
-	if a, differs := n.knownACLs.Load().difference(n.currentACLs(), req, topic); differs {
+	if a, differs := comparison.difference(n.currentACLs(), req, topic); differs {
 		return risk{riskDifferentACLs, fmt.Sprintf("An ACL for %s on the topic exists in only one of the two clusters", a.Principal)}, true
 	}
 	return risk{}, false

@@ -183,17 +183,21 @@ const (
 const maxNamedUsers = 100
 
 // askUsers names the source's SCRAM users who lack a password here for one of their mechanisms. No API tells passwords.
-func (s *Service) askUsers(ctx context.Context, link *metadata.Link, from *source.Source, _ *inspection) (Part, error) {
+// It also lists the credentials for syncAccess.
+func (s *Service) askUsers(ctx context.Context, link *metadata.Link, from *source.Source, in *inspection) (Part, error) {
 	part := Part{Name: passwordsPart}
 	if link.Switching() {
 		return part, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout/3) // Kafka may never answer who lacks the right
+	ctx, cancel := context.WithTimeout(ctx, askTimeout) // Kafka may never answer who lacks the right
 	defer cancel()
 	there, err := from.Credentials(ctx)
 	if lacksRight(err) {
 		part.Note = "it is unknown which users need one, because the link's user lacks DESCRIBE on the cluster"
 		return part, nil
+	}
+	if err == nil {
+		in.access.Credentials = append([]metadata.ScramID{}, there...)
 	}
 	here := map[metadata.ScramID]bool{}
 	for _, id := range s.o.Cluster.Image().Scram().IDs() {

@@ -102,7 +102,6 @@ func TestForwardingAdmitsOnlyTheSourcesWriters(t *testing.T) {
 		f := newFollowing(t, c, openByDefault...)
 		f.here = inMemory(t, c, withLogin...)
 		f.source.CreateTopic("orders", 1, 1)
-		mayWrite := func(user string) *kadm.ACLBuilder { return allowing("User:"+user, kadm.OpWrite).Topics("orders") }
 		f.addACLs(f.source, allowing("User:ANONYMOUS", kadm.OpRead, kadm.OpDescribeConfigs).Topics("orders"))
 		f.addACLs(f.source, mayWrite("ann"))
 		if w := f.add(follow.AddRequest{Forward: true}).Warnings; !mentions(w, "lacks WRITE at the source on orders") || !mentions(w, "locks your applications out") {

@@ -118,11 +118,6 @@ func (f *forwarding) awaitSent(requests int32) {
 	clustertest.Soon(f.t, "forwarded requests", func() bool { return f.produces.Load() == requests })
 }
 
-func (f *forwarding) pause() {
-	f.t.Helper()
-	f.must(f.here.Follow().Change(f.ctx, "old", follow.Change{Paused: new(true)}))
-}
-
 func TestForwardedBatchesThatTheSourceRewrites(t *testing.T) {
 	for _, settings := range []string{"", "message.timestamp.type=LogAppendTime", "compression.type=gzip", "compression.type=lz4 message.timestamp.type=LogAppendTime"} {
 		clustertest.RunCase(t, settings, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
@@ -198,7 +193,7 @@ func TestForwarding(t *testing.T) {
 			f.fetchDelay.Store(int64(time.Second))
 			f.send(batchOf(-1, "b"))
 			f.awaitSent(2)
-			f.pause()
+			f.setPaused(true)
 			f.wantOffsets(1)
 			f.send(batchOf(0, "c"))
 			f.wantError(kerr.NotEnoughReplicas, "paused")

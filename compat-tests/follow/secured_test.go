@@ -51,7 +51,7 @@ func TestSecuredSource(t *testing.T) {
 	// Each user is called as the way in which his rights let groups be followed.
 	for _, user := range []string{"log", "offsets"} {
 		t.Run(user, func(t *testing.T) {
-			gregor := startGregor(t, 1, briskGroups...)
+			gregor := startGregor(t, 1, append([]string{"authorizer.class.name="}, briskGroups...)...)
 			file := func(password string) string {
 				var text strings.Builder
 				for key, value := range (&login.Login{User: user, Password: password, CA: authority.CA}).Java() {

@@ -20,11 +20,17 @@ const allowEveryoneKey = "allow.everyone.if.no.acl.found"
 func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source.Source, in *inspection) (Part, error) {
 	in.acls, in.aclsErr = from.ACLs(ctx)
 	img := s.o.Cluster.Image()
+	if link.Access && in.hasAuthorizer() {
+		in.authorizerErr = s.checkAuthorizerSettings(ctx, img)
+	}
 	switch {
 	case !link.Access:
 		return Part{Name: aclsPart}, nil
 	case errors.Is(in.aclsErr, source.ErrNoAuthorizer):
 		return Part{Name: aclsPart, Note: noACLsNote}, nil
+	case in.authorizerErr != nil:
+		in.aclsUnknown = true
+		return Part{Name: aclsPart, Note: "needs authorizer.class.name on all nodes"}, in.authorizerErr
 	case in.aclsErr != nil:
 		part, err := unavailablePart(aclsPart, "DESCRIBE on the cluster", in.aclsErr)
 		if err == nil && img.HasCopiedACLs() { // one that was revoked there would let somebody in here
@@ -51,14 +57,15 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 		notes = append(notes, fmt.Sprintf("those for %s are stored but NOT enforced: see gregor doctor", principalsOf(ignored)))
 	}
 	if part.Note = strings.Join(notes, "; "); !s.o.Authorizes {
-		part.Note = "stored but NOT enforced: this cluster has no authorizer.class.name"
+		part.Note = "stored but NOT enforced: authorizer.class.name is empty in this cluster"
 	}
 	return part, nil
 }
 
 // lacksACLs says that a new mirror topic must wait, because it could be open to users who may not read it at the source.
 func (s *Service) lacksACLs(in *inspection, topic string) bool {
-	return s.o.Authorizes && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
+	allowsAll := !s.o.Authorizes && !s.lacksAuthorizerSetting() && in.authorizerErr == nil // by the operator's choice
+	return !allowsAll && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
 }
 
 // aclChanges says what a sync would do with this cluster's ACLs. If the source's ACLs are unknown, all are kept.

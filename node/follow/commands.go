@@ -62,6 +62,9 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 		return nil, err
 	}
 	in := s.inspect(ctx, &link, from, view)
+	if err := s.checkAuthorizer(&link, in, r.DryRun, inspected); err != nil {
+		return nil, err
+	}
 	inspected.Groups, inspected.Parts = link.Groups, in.parts
 	inspected.count(in.topics)
 	inspected.Warnings = append(inspected.Warnings, s.warnings(ctx, img, from, in, &link)...)

@@ -30,6 +30,8 @@ type inspection struct {
 	// acls are all of the source's ACLs, also those that are not copied, or aclsErr says why they are not known.
 	acls    []metadata.ACL
 	aclsErr error
+	// authorizerErr says why this cluster must not get the ACLs.
+	authorizerErr error
 	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be stored.
 	aclsUnknown bool
 	uncopied    map[metadata.ACLResource]bool

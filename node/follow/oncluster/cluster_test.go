@@ -53,7 +53,7 @@ func inMemory(t *testing.T, c *clustertest.Cluster, lines ...string) *clustertes
 func newFollowing(t *testing.T, c *clustertest.Cluster, ofSource ...string) *following {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return &following{cluster: c, t: t, ctx: ctx, source: inMemory(t, c, ofSource...), here: inMemory(t, c)}
+	return &following{cluster: c, t: t, ctx: ctx, source: inMemory(t, c, ofSource...), here: inMemory(t, c, withoutAuthorizer)}
 }
 
 func (f *following) must(err error) {

@@ -56,7 +56,7 @@ func TestForwardIsRejectedUntilItsRisksAreAccepted(t *testing.T) {
 		here   []string
 		before func(*following, *follow.AddRequest)
 	}{
-		{risks: "no-authentication,no-authorizer"},
+		{risks: "no-authentication,no-authorizer", here: []string{withoutAuthorizer}},
 		{risks: "no-authentication,allow-everyone", here: openByDefault},
 		{"different-acls", withLogin, func(_ *following, r *follow.AddRequest) { r.NoAccess = true }},
 		{"different-acls", withLogin, func(f *following, _ *follow.AddRequest) {

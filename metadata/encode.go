@@ -29,7 +29,8 @@ type controllerRecord struct {
 	// TakesOffers says that a separate controller uses Listener only for brokers without liveRecord.Offers.
 	TakesOffers bool `json:"takesOffers,omitempty"`
 	// Release08 is as in liveRecord.
-	Release08 bool `json:"release08,omitempty"`
+	Release08 bool      `json:"release08,omitempty"`
+	ACLLimits ACLLimits `json:"aclLimits,omitzero"`
 }
 
 type controllerEpochRecord struct {
@@ -158,8 +159,9 @@ type liveRecord struct {
 	Serves map[string][2]int16 `json:"serves,omitempty"`
 	// Release08 says that the node runs release 0.8.0 or later.
 	Release08 bool `json:"release08,omitempty"`
-	// IgnoresGroups is that of Liveness.
-	IgnoresGroups bool `json:"ignoresGroups,omitempty"`
+	// IgnoresGroups and ACLLimits are those of Liveness.
+	IgnoresGroups bool      `json:"ignoresGroups,omitempty"`
+	ACLLimits     ACLLimits `json:"aclLimits,omitzero"`
 	// ACLParts says that the broker reads all parts of a resource's ACLs, and not only the first.
 	ACLParts bool `json:"aclParts,omitempty"`
 	// Follows says that the broker knows links and shadows.

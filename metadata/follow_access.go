@@ -156,7 +156,12 @@ func (s *accessSync) acls(source, revoked []ACL) []Plan {
 		*entries = slices.Delete(*entries, n, n+1)
 		change.count++
 	}
-	return change.plans()
+	plans := change.plans()
+	if why := exceedsACLLimits(s.img, plans); why != "" {
+		s.reject(kerr.PolicyViolation, why)
+		return nil
+	}
+	return plans
 }
 
 // quotas leaves an entity alone that has quotas of this cluster's own.

@@ -18,6 +18,8 @@ const (
 	ProducerIDsKey = "producer_ids"
 	// ScramPrefix begins the keys of SCRAM credentials.
 	ScramPrefix = prefixScram
+	// ACLPrefix begins the keys of ACLs, and ControllersPrefix those of registered controllers.
+	ACLPrefix, ControllersPrefix = prefixACLs, prefixControllers
 	// DecreeKey is the key that every election and every Decree writes.
 	DecreeKey = keyControllerEpoch
 )

@@ -20,7 +20,7 @@ func (n *Node) admit(c net.Conn) (*secure.Admitted, error) {
 	a, err := l.Admit(c, func(h protocol.Header, _ []byte) (kmsg.Response, error) {
 		return handler.ControllerVersions(h.Version), nil
 	})
-	if err == nil && l != nil {
+	if err == nil {
 		err = n.nodeAuth().Authorize(n.ctx, a)
 	}
 	if errors.Is(err, secure.ErrRefused) || errors.Is(err, secure.ErrHandshake) {
@@ -32,5 +32,8 @@ func (n *Node) admit(c net.Conn) (*secure.Admitted, error) {
 // nodeAuth decides who is a node at the controllers' port.
 func (n *Node) nodeAuth() nodeauth.Controller {
 	s := n.security
-	return nodeauth.Controller{Listener: s.listeners[n.quorum.listener.Name], Authorizer: n.access, Certificates: s.nodes, Image: s.loadedImage, Log: n.log}
+	return nodeauth.Controller{
+		Listener: s.listeners[n.quorum.listener.Name], ACLsDecidePlaintext: s.aclLimits.AnonymousNodes,
+		Authorizer: n.access, Certificates: s.nodes, Image: s.loadedImage, Log: n.log,
+	}
 }

@@ -37,7 +37,7 @@ func (n *Node) configure(o *Options) error {
 	if err := checkBucketURL(v); err != nil {
 		return err
 	}
-	acls := func() *metadata.ACLSet { return (*n.security.image.Load())().ACLs() }
+	acls := func() *metadata.ACLSet { return n.security.loadedOrEarlyImage().ACLs() }
 	if n.access, err = access.New(v, acls, n.log); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/doctor"
 	"github.com/gregor-broker/gregor/node/internal/followhttp"
 	"github.com/gregor-broker/gregor/node/internal/liveness"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 	"github.com/gregor-broker/gregor/node/internal/reconcile"
 	"github.com/gregor-broker/gregor/node/internal/reversedial"
 	"github.com/gregor-broker/gregor/web/console"
@@ -34,7 +35,7 @@ import (
 // The tests with running nodes are in package node_test, because clustertest imports this package. These are the private names that they use.
 
 const (
-	AcceptPlaintext      = acceptPlaintext
+	AcceptPlaintext      = nodeauth.AcceptPlaintext
 	AnonymousChanges     = anonymousChanges
 	HTTPTLSRequired      = httpTLSRequired
 	MetricsLoginRequired = metricsLoginRequired

@@ -189,6 +189,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		TopicDefaults:     v.AllTopicDefaults,
 		CommonSettings:    v.CommonSettings(),
 		IgnoresGroups:     slices.Contains(n.security.groupsClaims(), ""),
+		ACLLimits:         n.security.aclLimits,
 		RebalanceInterval: rebalance,
 		LogEnds:           logEnds,
 		Store:             n.store, NodeID: n.id, Rack: v.String("broker.rack"), Endpoints: endpoints,

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/firststart"
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 )
 
 // quorum is this node's part in keeping the metadata, as the KRaft keys of its
@@ -120,7 +121,7 @@ func (q *quorum) findListener(v *config.Values, me self) error {
 	case len(bound) > 1:
 		return at(v, "controller.listener.names", fmt.Errorf("%d of them are in listeners, gregor's controllers have one. "+
 			"To change its security protocol in rolling restarts, use %s as docs/security.md describes; for a new port, see docs/move-cluster.md",
-			len(bound), acceptPlaintext))
+			len(bound), nodeauth.AcceptPlaintext))
 	}
 	q.listener = &bound[0]
 	advertised, err := v.AdvertisedControllers()

@@ -55,7 +55,7 @@ func TestPlanQuorum(t *testing.T) {
 		"no listener":      {[]string{three}, "", "names no listener of controller.listener.names"},
 		"controller alone": {[]string{"process.roles=controller"}, "", "by which a controller is reached"},
 		"broker's port":    {[]string{"process.roles=broker", listeners, three}, "", "only for nodes with the role controller"},
-		"two listeners":    {[]string{listeners + ",NEW://:9094", "controller.listener.names=CONTROLLER,NEW"}, "", acceptPlaintext},
+		"two listeners":    {[]string{listeners + ",NEW://:9094", "controller.listener.names=CONTROLLER,NEW"}, "", AcceptPlaintext},
 		"twice":            {[]string{listeners, "controller.quorum.voters=1@a:1,1@b:1"}, "", "named twice"},
 		"tls":              {[]string{listeners, "listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT"}, "listen box:9093 member 1 of 1=box:9093", ""},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 	"github.com/gregor-broker/gregor/node/internal/users"
 )
 
@@ -32,8 +33,10 @@ type security struct {
 	certificate string
 	// members are the addresses that this node's member of the metadata store knows, once it runs.
 	members atomic.Pointer[func() []string]
-	// early has the SCRAM credentials that count until there is metadata.
+	// early has the SCRAM credentials and the ACLs that count until there is metadata.
 	early users.Early
+	// aclLimits says with which ACLs this node cannot run.
+	aclLimits metadata.ACLLimits
 	// tokenSecret is delegation.token.secret.key; without it there are no tokens.
 	tokenSecret string
 	// image is the metadata, once there is any.
@@ -42,10 +45,6 @@ type security struct {
 
 // dial is net.Dialer's DialContext, or what takes its place.
 type dial func(ctx context.Context, network, address string) (net.Conn, error)
-
-// acceptPlaintext is the key that lets a cluster change the security of its controller listener
-// without a stop.
-const acceptPlaintext = "controller.listener.accept.plaintext"
 
 // secureListeners reads what the configuration says of each listener.
 func (n *Node) secureListeners(v *config.Values) error {
@@ -60,7 +59,7 @@ func (n *Node) secureListeners(v *config.Values) error {
 	for _, l := range all {
 		o := secure.Options{Scram: s.scram, ClusterID: s.clusterID, Log: n.log, Nodes: names[l.Name]}
 		o.Brokers = strings.EqualFold(l.Name, v.InterBrokerListener()) && !n.quorum.alone()
-		o.ClearToo = o.Nodes && v.Bool(acceptPlaintext)
+		o.ClearToo = o.Nodes && v.Bool(nodeauth.AcceptPlaintext)
 		own, err := secure.NewListener(v, l.Name, l.Protocol, o)
 		if err != nil {
 			return atListener(v, l.Name, err)
@@ -123,6 +122,10 @@ func (n *Node) secureQuorum(v *config.Values) error {
 	if q.listener == nil {
 		return nil
 	}
+	if err := nodeauth.CheckListener(v, *q.listener, n.access); err != nil {
+		return err
+	}
+	n.security.aclLimits.AnonymousNodes = q.listener.Protocol == "PLAINTEXT" && nodeauth.ACLsDecidePlaintext(v, n.access)
 	others := slices.Concat(slices.Collect(maps.Values(q.members)), q.contacts, q.dial)
 	others = slices.DeleteFunc(others, func(address string) bool { return address == q.address })
 	l := n.security.listeners[q.listener.Name]
@@ -132,8 +135,8 @@ func (n *Node) secureQuorum(v *config.Values) error {
 	if err := l.CheckOwnCertificate(); err != nil && len(others) > 0 {
 		return atListener(v, l.Name, err)
 	}
-	if v.Bool(acceptPlaintext) {
-		n.log.Warn().Msg(acceptPlaintext + " is set: any client that reaches the controllers' port can change the cluster. Remove it when all nodes have the new protocol")
+	if v.Bool(nodeauth.AcceptPlaintext) {
+		n.log.Warn().Msg(nodeauth.AcceptPlaintext + " is set: any client that reaches the controllers' port can change the cluster. Remove it when all nodes have a controller listener with TLS or SASL")
 	}
 	return nil
 }
@@ -189,10 +192,7 @@ func atListener(v *config.Values, listener string, err error) error {
 
 // scram finds the credential of a user in the metadata.
 func (s *security) scram(mechanism, user string, token bool) *auth.ScramCredential {
-	img := s.loadedImage()
-	if img == nil {
-		img = s.early.Image()
-	}
+	img := s.loadedOrEarlyImage()
 	if token {
 		return s.token(mechanism, user, img)
 	}
@@ -262,6 +262,30 @@ func (s *security) loadedImage() *metadata.Image {
 	return nil
 }
 
+func (s *security) loadedOrEarlyImage() *metadata.Image {
+	if img := s.loadedImage(); img != nil {
+		return img
+	}
+	return s.early.Image()
+}
+
+// takeEarlyACLs gets the ACLs of this controller's own database, before the controller serves that database to anybody.
+func (s *security) takeEarlyACLs(kvs []metadata.KV) error {
+	s.early.Add(kvs)
+	return s.aclLimits.Check(s.early.Image())
+}
+
+// watchACLs stops a node whose limits the controller did not know when it changed the ACLs.
+func (n *Node) watchACLs() {
+	var exceeded error
+	if n.controller.Await(n.ctx, func(img *metadata.Image) bool {
+		exceeded = n.security.aclLimits.Check(img)
+		return exceeded != nil
+	}) == nil {
+		n.fail(exceeded)
+	}
+}
+
 // know gives the listeners the metadata.
 func (s *security) know(image func() *metadata.Image) { s.image.Store(&image) }
 
@@ -281,6 +305,6 @@ func (n *Node) dialer(v *config.Values, listener, mechanismKey string) (*secure.
 		return nil, atListener(v, listener, err)
 	}
 	d.Log = n.log
-	d.ClearToo = upper(v.List("controller.listener.names"))[strings.ToUpper(listener)] && v.Bool(acceptPlaintext)
+	d.ClearToo = upper(v.List("controller.listener.names"))[strings.ToUpper(listener)] && v.Bool(nodeauth.AcceptPlaintext)
 	return d, nil
 }

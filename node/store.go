@@ -26,6 +26,7 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/balancer"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 )
 
 // external tells whether the metadata is in an etcd outside this process.
@@ -70,13 +71,16 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 	if v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {
 		o.Tick, o.Election = v.Duration("metadata.etcd.heartbeat.interval.ms"), v.Duration("metadata.etcd.election.timeout.ms")
 	}
+	if s.aclLimits != (metadata.ACLLimits{}) {
+		o.ACLs = s.takeEarlyACLs
+	}
 	if port != nil {
 		o.PeerListener, o.ClientListener, o.Dial = port.Members(), port.Stores(), s.toMembers
 		if _, scram := s.listeners[q.listener.Name].Passwords(); len(scram) > 0 {
 			o.Credentials = s.early.Add
 		}
 		o.Began = func(members func() []string) { s.members.Store(&members) }
-		o.Secured, o.ClearToo = s.listeners[q.listener.Name] != nil, v.Bool(acceptPlaintext)
+		o.Secured, o.ClearToo = s.listeners[q.listener.Name] != nil, v.Bool(nodeauth.AcceptPlaintext)
 	}
 	return etcd.Open(ctx, o)
 }

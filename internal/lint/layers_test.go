@@ -223,7 +223,7 @@ var layers = map[string]layer{
 	"internal/usergroup":     {},
 	"internal/tokensource":   {third: []string{"golang.org/x/oauth2", "github.com/twmb/franz-go/pkg/sasl"}},
 	"internal/turns":         {},
-	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}, third: []string{zerolog}},
+	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "config", "metadata"}, third: []string{zerolog}},
 
 	// The parts of node.
 	"node/internal/retry":          {ours: []string{"metadata"}},

@@ -67,6 +67,8 @@ type ServerOptions struct {
 	// Credentials is called before Began, with the SCRAM credentials in this member's own database. They may be
 	// outdated. Credentials may be nil.
 	Credentials func([]metadata.KV)
+	// ACLs is like Credentials, for the ACLs and the registered controllers. An error ends the start before the database is served.
+	ACLs func([]metadata.KV) error
 	// Tick and Election time raft (defaults: 50ms and 300ms).
 	Tick, Election time.Duration
 	// Prefix is put before every key (default: the store's).

@@ -104,18 +104,20 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		outside.close()
 		return nil, fmt.Errorf("etcd in %s: %w", o.Dir, err)
 	}
-	tellCredentials(ctx, server.Server, &o)
+	stop := func(err error) (*Store, error) {
+		outside.close()
+		server.Close()
+		return nil, err
+	}
+	if err := tellEarly(ctx, server.Server, &o); err != nil {
+		return stop(err)
+	}
 	if o.Began != nil {
 		o.Began(routes.addresses)
 	}
 	outside.attachPeers(&o, server)
 	if !routes.moved.Load() { // otherwise clients would read addresses that may be those of another cluster
 		outside.attachClients(server)
-	}
-	stop := func(err error) (*Store, error) {
-		outside.close()
-		server.Close()
-		return nil, err
 	}
 	if err := paceTicks(server.Server, o.Tick, outside.members.dialed); err != nil {
 		return stop(err)

@@ -34,10 +34,8 @@ const responseTimeout = 10 * time.Second
 // enforces the timeout), and a connection that does not read the response is closed.
 type Server struct {
 	listener net.Listener
-	// name is the listener's in the configuration, secured that it has clients show who
-	// they are.
+	// name is the listener's in the configuration.
 	name     string
-	secured  bool
 	handlers *handler.Broker
 	wg       sync.WaitGroup
 	ctx      context.Context //nolint:containedctx // the server's life
@@ -53,8 +51,8 @@ type Offers interface {
 }
 
 // Serve starts to handle the requests that arrive at l.
-func Serve(l net.Listener, name string, secured bool, handlers *handler.Broker, offers Offers) *Server {
-	s := &Server{listener: l, name: name, secured: secured, handlers: handlers, offers: offers}
+func Serve(l net.Listener, name string, handlers *handler.Broker, offers Offers) *Server {
+	s := &Server{listener: l, name: name, handlers: handlers, offers: offers}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Go(func() {
 		for {
@@ -99,11 +97,11 @@ func (c *controllerClient) logsInAgain(frame []byte) (taken bool, err error) {
 
 func (s *Server) client(c net.Conn) *controllerClient {
 	o := &controllerClient{who: auth.Anonymous}
-	o.info = handler.ConnInfo{Listener: s.name, FromNodes: !s.secured}
+	o.info = handler.ConnInfo{Listener: s.name}
 	if a, ok := c.(*secure.Admitted); ok {
 		o.who, o.admitted = a.Who, a
 		o.info.Groups = a.Groups()
-		o.info.FromNodes = o.info.FromNodes || a.Node
+		o.info.FromNodes = a.Node
 	}
 	o.info.Principal = o.who.String()
 	if tcp, ok := c.RemoteAddr().(*net.TCPAddr); ok {

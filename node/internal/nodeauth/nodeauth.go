@@ -3,6 +3,7 @@
 //
 // The rule is in this file: a node is a principal with the CLUSTER_ACTION permission, from super.users or from an ACL.
 // Without an authorizer, every client that can authenticate on a listener between nodes counts as a node.
+// plaintext.go applies the rule to a listener without authentication.
 // older.go has the other ways that existing clusters may depend on. Do not add to them.
 package nodeauth
 
@@ -21,7 +22,10 @@ import (
 
 // Controller decides at a controller's port.
 type Controller struct {
+	// Listener is nil for PLAINTEXT.
 	Listener *secure.Listener
+	// ACLsDecidePlaintext is the result of the function of that name.
+	ACLsDecidePlaintext bool
 	// Authorizer is nil if the node has none.
 	Authorizer *access.Authorizer
 	// Certificates is nil without TLS.
@@ -34,6 +38,9 @@ type Controller struct {
 // Authorize finds out whether a connection is a node's, and keeps other clients from the metadata store. Requests of
 // Kafka's protocol are authorized one by one later. A connection ends when it loses the permission that admitted it.
 func (c Controller) Authorize(ctx context.Context, a *secure.Admitted) error {
+	if c.Listener == nil {
+		return c.authorizePlaintext(a)
+	}
 	client := clientAt(a.Who, a.RemoteAddr())
 	client.Groups = a.Groups()
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// Early has the SCRAM credentials that a controller finds on its own disk. Controllers must authenticate each other
+// Early has the SCRAM credentials and the ACLs that a controller finds on its own disk. Controllers must admit each other
 // before they have a quorum, and so before they can read the metadata. Its methods may be called from any goroutine.
 type Early struct {
 	mu    sync.Mutex
@@ -28,14 +28,14 @@ func (e *Early) AddFirst(files vfs.FS, dir string) {
 	}
 }
 
-// Add adds credentials in the form of the metadata store. They replace those added before.
+// Add adds credentials or ACLs in the form of the metadata store. They replace those added before.
 func (e *Early) Add(kvs []metadata.KV) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.kvs, e.image = append(e.kvs, kvs...), nil
 }
 
-// Image has only the credentials. They are decoded on demand, because most controllers share one user and never ask.
+// Image has only what was added. That is decoded on demand, because most controllers share one user and never ask.
 func (e *Early) Image() *metadata.Image {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -1,0 +1,98 @@
+package metadata
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// ACLLimits says with which ACLs a node cannot run, because of its own settings. Such a node fails to start, and the controller
+// rejects a change of the ACLs that would have this effect on a running node.
+type ACLLimits struct {
+	// AnonymousNodes says that other nodes reach this controller as User:ANONYMOUS, who is no super user.
+	AnonymousNodes bool `json:"anonymousNodes,omitempty"`
+}
+
+var errNodesLockedOut = errors.New("the ACLs of the cluster resource leave User:ANONYMOUS without CLUSTER_ACTION, " +
+	"which the nodes need at a controller listener with PLAINTEXT: secure that listener as docs/secure-running-cluster.md describes, " +
+	"or add controller.listener.accept.plaintext=true on each controller if only the nodes can reach its port")
+
+// Check returns an error if the node cannot run with the ACLs of an image.
+func (l ACLLimits) Check(img *Image) error {
+	if l.AnonymousNodes && img.hasSeveralNodes() && img.acls.locksOutAnonymousNodes() {
+		return errNodesLockedOut
+	}
+	return nil
+}
+
+func (i *Image) hasSeveralNodes() bool {
+	var ids []int32
+	for _, b := range i.Brokers() {
+		ids = append(ids, b.ID)
+	}
+	for _, c := range i.controllers {
+		ids = append(ids, c.ID)
+	}
+	return slices.ContainsFunc(ids, func(id int32) bool { return id != ids[0] })
+}
+
+// locksOutAnonymousNodes assumes allow.everyone.if.no.acl.found. An ACL for single hosts is taken to name the nodes' hosts.
+func (s *ACLSet) locksOutAnonymousNodes() (lockedOut bool) {
+	if s == nil {
+		return false
+	}
+	q := ACLQuestion{Principal: "User:ANONYMOUS", Operation: ACLClusterAction, Type: ACLCluster, Name: ACLClusterName}
+	for _, of := range s.about(q.Type, q.Name) {
+		lockedOut = true
+		for _, entries := range of.candidates(q.Principal) {
+			for _, e := range entries {
+				if q.Host = e.host.addr; e.host.prefix.IsValid() {
+					q.Host = e.host.prefix.Addr()
+				}
+				if s.Decide(q).Allowed() {
+					return false
+				}
+			}
+		}
+	}
+	return lockedOut
+}
+
+// limitedNodes returns the limits of the running brokers and of the active controller, for those that have any.
+func (i *Image) limitedNodes() map[int32]ACLLimits {
+	limits := map[int32]ACLLimits{}
+	for _, b := range i.regs {
+		if b.liveRev != 0 && b.live.ACLLimits != (ACLLimits{}) {
+			limits[b.id] = b.live.ACLLimits
+		}
+	}
+	if c := &i.controller; c.fence != 0 && c.record.ACLLimits != (ACLLimits{}) {
+		limits[c.record.ID] = c.record.ACLLimits
+	}
+	return limits
+}
+
+// exceedsACLLimits says why a running node could not continue after the plans, which change ACLs. It returns "" if all nodes could.
+func exceedsACLLimits(img *Image, plans []Plan) string {
+	limits := img.limitedNodes()
+	if len(limits) == 0 {
+		return ""
+	}
+	var events []Event
+	for _, plan := range plans {
+		for _, c := range plan.Commit {
+			events = append(events, Event{KV: KV{Key: c.Key, Value: c.Value, ModRevision: img.Revision + 1}, Deleted: c.Kind == OpDelete})
+		}
+	}
+	next, err := img.Apply(events)
+	if err != nil {
+		panic("metadata: planned ACLs cannot be read: " + err.Error())
+	}
+	for _, id := range slices.Sorted(maps.Keys(limits)) {
+		if err := limits[id].Check(next); err != nil && limits[id].Check(img) == nil {
+			return fmt.Sprintf("No ACL was changed, because node %d could not continue. After this change, %v", id, err)
+		}
+	}
+	return ""
+}

@@ -10,9 +10,15 @@ import (
 // ACLLimits says with which ACLs a node cannot run, because of its own settings. Such a node fails to start, and the controller
 // rejects a change of the ACLs that would have this effect on a running node.
 type ACLLimits struct {
+	// NoAuthorizer says that the node's configuration lacks authorizer.class.name. An empty value is the operator's choice, and no limit.
+	NoAuthorizer bool `json:"noAuthorizer,omitempty"`
 	// AnonymousNodes says that other nodes reach this controller as User:ANONYMOUS, who is no super user.
 	AnonymousNodes bool `json:"anonymousNodes,omitempty"`
 }
+
+var errNoAuthorizer = errors.New("the cluster has ACLs, which this node cannot enforce without an authorizer: start it with the cluster's " +
+	"security settings, including authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, " +
+	"or add the line authorizer.class.name= without a value to allow all requests")
 
 var errNodesLockedOut = errors.New("the ACLs of the cluster resource leave User:ANONYMOUS without CLUSTER_ACTION, " +
 	"which the nodes need at a controller listener with PLAINTEXT: secure that listener as docs/secure-running-cluster.md describes, " +
@@ -20,7 +26,10 @@ var errNodesLockedOut = errors.New("the ACLs of the cluster resource leave User:
 
 // Check returns an error if the node cannot run with the ACLs of an image.
 func (l ACLLimits) Check(img *Image) error {
-	if l.AnonymousNodes && img.hasSeveralNodes() && img.acls.locksOutAnonymousNodes() {
+	switch {
+	case l.NoAuthorizer && img.acls.Len() > 0:
+		return errNoAuthorizer
+	case l.AnonymousNodes && img.hasSeveralNodes() && img.acls.locksOutAnonymousNodes():
 		return errNodesLockedOut
 	}
 	return nil
@@ -73,6 +82,17 @@ func (i *Image) limitedNodes() map[int32]ACLLimits {
 	return limits
 }
 
+// NodeWithoutAuthorizer returns a running broker, or the active controller, that has the limit NoAuthorizer.
+func (i *Image) NodeWithoutAuthorizer() (id int32, found bool) {
+	limits := i.limitedNodes()
+	for _, id := range slices.Sorted(maps.Keys(limits)) {
+		if limits[id].NoAuthorizer {
+			return id, true
+		}
+	}
+	return 0, false
+}
+
 // exceedsACLLimits says why a running node could not continue after the plans, which change ACLs. It returns "" if all nodes could.
 func exceedsACLLimits(img *Image, plans []Plan) string {
 	limits := img.limitedNodes()
@@ -91,7 +111,7 @@ func exceedsACLLimits(img *Image, plans []Plan) string {
 	}
 	for _, id := range slices.Sorted(maps.Keys(limits)) {
 		if err := limits[id].Check(next); err != nil && limits[id].Check(img) == nil {
-			return fmt.Sprintf("No ACL was changed, because node %d could not continue. After this change, %v", id, err)
+			return fmt.Sprintf("No ACL was changed, because node %d would stop with this error: %v", id, err)
 		}
 	}
 	return ""

@@ -3,6 +3,7 @@ package node_test
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -63,6 +64,64 @@ func TestLockedOutControllerFailsWithoutAQuorum(t *testing.T) {
 
 	c.Settings = []string{withAuthorizer, allowEveryone}
 	if err := c.tryStart("controller", 1); err == nil || !strings.Contains(err.Error(), node.AcceptPlaintext+"=true") {
+		t.Errorf("the start: %v", err)
+	}
+}
+
+func TestNodeWithoutAuthorizerServesNoACLs(t *testing.T) {
+	secured := []string{withAuthorizer, "super.users=User:ANONYMOUS"}
+	const lineToAdd = "authorizer.class.name="
+	start := func(c *clustertest.Cluster, id int32) error {
+		host := c.Network.Host(clustertest.IP(id))
+		return c.Launch(node.Options{Config: c.Config(id), Store: c.Store.Connect(host), Shared: true, FS: c.Disk(id), Network: host, Log: c.Logger(id)})
+	}
+	for name, id := range map[string]int32{"a controller": 2, "a broker": 4} {
+		clustertest.RunCase(t, name+" fails to start", clustertest.Options{Nodes: 4, Voters: 3, SeparateRoles: true, Settings: secured}, func(t *testing.T, c *clustertest.Cluster) {
+			createACLs(t, c.Node(4), aliceReadsSalaries)
+			c.Stop(id)
+			c.Settings = nil
+			if err := start(c, id); err == nil || !strings.Contains(err.Error(), lineToAdd) {
+				t.Fatalf("the start: %v", err)
+			}
+			if _, alive := c.Image().Alive(id); alive {
+				t.Error("the node has registered")
+			}
+			c.Start(id, lineToAdd)
+		})
+	}
+	for name, id := range map[string]int32{"the active controller": 1, "a broker": 3} {
+		clustertest.RunCase(t, name+" keeps the first ACL out", clustertest.Options{Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
+			c.NodeSettings = map[int32][]string{1: secured, 2: secured, 3: secured}
+			delete(c.NodeSettings, id)
+			for id := range int32(3) {
+				c.Start(id + 1)
+			}
+			wantRejection(t, tryCreateACLs(t, c.Node(2), aliceReadsSalaries), fmt.Sprint("node ", id))
+			c.Stop(id)
+			c.Start(id, secured...)
+			createACLs(t, c.Node(2), aliceReadsSalaries)
+		})
+	}
+	clustertest.RunCase(t, "a standby controller stops", clustertest.Options{Nodes: 1, Voters: 2, SeparateRoles: true, Settings: secured}, func(t *testing.T, c *clustertest.Cluster) {
+		c.Settings = nil
+		standby := c.Start(2)
+		createACLs(t, c.Node(1), aliceReadsSalaries)
+		if <-standby.Failed(); !strings.Contains(standby.Err().Error(), lineToAdd) {
+			t.Error(standby.Err())
+		}
+	})
+}
+
+// Its port would serve the password hashes to everybody for as long as it waits for the other controller.
+func TestControllerWithoutAuthorizerFailsWithoutAQuorum(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
+	t.Parallel()
+	c := newEtcdCluster(t, 2, withAuthorizer, "super.users=User:ANONYMOUS")
+	c.start("controller", 1, 2)
+	createACLs(t, c.Node(1), aliceReadsSalaries)
+	c.StopAll()
+	c.Settings = nil
+	if err := c.tryStart("controller", 1); err == nil || !strings.Contains(err.Error(), "authorizer.class.name=") {
 		t.Errorf("the start: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"os"
 
 	"github.com/gregor-broker/gregor/broker/access"
@@ -41,6 +42,7 @@ func (n *Node) configure(o *Options) error {
 	if n.access, err = access.New(v, acls, n.log); err != nil {
 		return err
 	}
+	n.security.aclLimits.NoAuthorizer = !v.IsSet("authorizer.class.name")
 	if n.access != nil {
 		n.access.GroupsSuspended = n.security.groupsSuspended
 	}
@@ -49,6 +51,9 @@ func (n *Node) configure(o *Options) error {
 	}
 	if n.firstACLs, err = firstacls.Read(v.String("create.acls"), n.access != nil, readsGroups(v), func(text string) { n.log.Warn().Msg("create.acls: " + text) }); err != nil {
 		return at(v, "create.acls", err)
+	}
+	if len(n.firstACLs) > 0 && n.security.aclLimits.NoAuthorizer {
+		return at(v, "create.acls", errors.New("ACLs have no effect without an authorizer: add authorizer.class.name="+access.StandardAuthorizer))
 	}
 	if err := n.secureListeners(v); err != nil {
 		return err

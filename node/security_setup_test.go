@@ -83,8 +83,9 @@ func TestHTTPPortRequiresTLSAndLogins(t *testing.T) {
 
 func TestUnusableSecuritySettingsFailTheStart(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		for key, value := range map[string]string{node.HTTPTLSRequired: "true", "create.acls": "alice may read"} {
-			v := clustertest.Values(t, "log.dirs="+t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", key+"="+value)
+		for _, line := range []string{node.HTTPTLSRequired + "=true", "create.acls=alice may read", "create.acls=Allow User:alice Read Topic:LITERAL:t"} {
+			key, _, _ := strings.Cut(line, "=")
+			v := clustertest.Values(t, "log.dirs="+t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", line)
 			if _, err := c.TryStart(node.Options{Config: v, Store: memstore.New()}); err == nil || !strings.Contains(err.Error(), key) {
 				t.Errorf("%s: %v", key, err)
 			}

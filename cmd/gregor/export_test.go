@@ -129,7 +129,7 @@ func TestExportOfAVolume(t *testing.T) {
 func TestExportHasTheLastChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := start(t, dir, []string{"KAFKA_CREATE_ACLS=Deny Group:guests Read Topic:LITERAL:wages"}, storedArgs()[1:]...)
+	p := start(t, dir, []string{"KAFKA_CREATE_ACLS=Deny Group:guests Read Topic:LITERAL:wages", "KAFKA_AUTHORIZER_CLASS_NAME="}, storedArgs()[1:]...)
 	admin := kadm.NewClient(newClient(t, p.addr))
 	for n := range 5 {
 		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, fmt.Sprint("topic", n)); err != nil {

@@ -21,7 +21,7 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 	in.acls, in.aclsErr = from.ACLs(ctx)
 	img := s.o.Cluster.Image()
 	if link.Access && in.hasAuthorizer() {
-		in.authorizerErr = s.checkAuthorizerSettings(ctx, img)
+		in.authorizerErr = checkAuthorizerSettings(img)
 	}
 	switch {
 	case !link.Access:

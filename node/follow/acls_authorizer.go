@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -14,27 +13,19 @@ import (
 // A broker on which authorizer.class.name is not set would serve the source's protected records to all clients, and would not start again
 // once the cluster has ACLs. So a link copies from a source with an authorizer only if each broker has the setting, which may be empty.
 
-func (s *Service) lacksAuthorizerSetting() bool {
-	return !s.o.Authorizes && !s.o.Config.IsSet("authorizer.class.name")
+// checkAuthorizerSettings fails unless this cluster may get the ACLs of a source that has an authorizer.
+func checkAuthorizerSettings(img *metadata.Image) error {
+	id, lacks := img.NodeWithoutAuthorizer()
+	if !lacks {
+		return nil
+	}
+	return fmt.Errorf("The source has an authorizer, but node %d has no authorizer.class.name, so every client could read the source's records here. "+
+		"Add authorizer.class.name=%s on all nodes, or authorizer.class.name= with an empty value to allow all requests.", id, standardAuthorizer)
 }
 
-// checkAuthorizerSettings fails unless this cluster may get the ACLs of a source that has an authorizer.
-func (s *Service) checkAuthorizerSettings(ctx context.Context, img *metadata.Image) error {
-	for _, b := range img.Brokers() {
-		lacks := b.ID == s.o.NodeID && s.lacksAuthorizerSetting()
-		if b.ID != s.o.NodeID && !b.Fenced && img.ACLs().Len() == 0 { // with ACLs, each broker checks its own setting when it starts
-			response, err := s.ask(ctx, b.ID, Question{Risks: true})
-			if err != nil {
-				return fmt.Errorf("The source has an authorizer, and it is unknown whether all brokers here have one: %w.", err)
-			}
-			lacks = response.LacksAuthorizerSetting
-		}
-		if lacks {
-			return fmt.Errorf("The source has an authorizer, but broker %d has no authorizer.class.name, so every client could read the source's records here. "+
-				"Add authorizer.class.name=%s on all nodes, or authorizer.class.name= with an empty value to allow all requests.", b.ID, standardAuthorizer)
-		}
-	}
-	return nil
+func (s *Service) lacksAuthorizerSetting() bool {
+	_, lacks := s.o.Cluster.Image().NodeWithoutAuthorizer()
+	return lacks
 }
 
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -28,7 +28,7 @@ type Question struct {
 	BatchBefore *resumption `json:",omitempty"`
 	// Clients only announces the digests of clients that are to be sent back to the source.
 	Clients []uint64 `json:",omitempty"`
-	// Risks asks only for the risks in the broker's settings: those of forwarding, and LacksAuthorizerSetting.
+	// Risks asks only for the risks of forwarding in the broker's settings.
 	Risks bool `json:"Risks,omitempty"`
 	// ACLsOfLink asks only for the last comparison of the ACLs. It is the link's id.
 	ACLsOfLink string `json:"ACLsOfLink,omitempty"`
@@ -52,8 +52,6 @@ type Answer struct {
 	Risks      []risk             `json:"Risks,omitempty"`
 	ACLs       *aclComparison     `json:"ACLs,omitempty"`
 	Forwarding forwardingReport   `json:"Forwarding,omitzero"`
-	// LacksAuthorizerSetting says that authorizer.class.name is not set, not even to an empty value.
-	LacksAuthorizerSetting bool `json:"LacksAuthorizerSetting,omitempty"`
 	// FirstCopySeconds is the result of firstCopyMeter.
 	FirstCopySeconds int64 `json:"FirstCopySeconds,omitempty"`
 }
@@ -90,7 +88,7 @@ func (s *Service) Answer(ctx context.Context, q Question) Answer {
 		return Answer{Batch: batch}
 	}
 	if q.Risks {
-		return Answer{Risks: s.brokerRisks(nil), LacksAuthorizerSetting: s.lacksAuthorizerSetting()}
+		return Answer{Risks: s.brokerRisks(nil)}
 	}
 	n := s.session.Load()
 	if n == nil || q.ACLsOfLink != "" && q.ACLsOfLink != n.id {

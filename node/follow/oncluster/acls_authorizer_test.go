@@ -63,7 +63,7 @@ func TestAddChecksTheAuthorizerOfEveryBroker(t *testing.T) {
 			c.AwaitBrokers(3)
 		}
 		_, err := f.here.Follow().Add(f.ctx, follow.AddRequest{Name: "old", Servers: []string{f.source.Addr("")}})
-		f.rejected(err, "broker 3 "+lacksAuthorizer)
+		f.rejected(err, "node 3 "+lacksAuthorizer)
 	})
 }
 

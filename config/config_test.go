@@ -48,7 +48,7 @@ func TestDefaultsBuild(t *testing.T) {
 		t.Error(v.NodeID(), v.LogDirs())
 	}
 	l, err := v.Listeners()
-	if err != nil || len(l) != 1 || l[0] != (Listener{"PLAINTEXT", "", 9092, "PLAINTEXT"}) {
+	if err != nil || len(l) != 1 || l[0] != (Listener{"PLAINTEXT", "localhost", 9092, "PLAINTEXT"}) {
 		t.Error(l, err)
 	}
 }

@@ -111,7 +111,7 @@ func fixedAtStart(static map[string]setting, name string, value Value) bool {
 	if s, ok := static[name]; ok {
 		return s.value.Raw != value.Raw
 	}
-	return BrokerKey(name).DefaultValue().Raw != value.Raw
+	return (&layers{static: static}).defaultOf(BrokerKey(name)).Raw != value.Raw
 }
 
 // stack puts dynamic settings above the static ones.

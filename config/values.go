@@ -45,7 +45,7 @@ func resolve(static map[string]setting, cluster, broker map[string]Value) *layer
 		if v, _, ok := l.lookup(k.Name); ok {
 			l.effective[i] = v
 		} else {
-			l.effective[i] = k.DefaultValue()
+			l.effective[i] = l.defaultOf(k)
 		}
 	}
 	return l

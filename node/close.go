@@ -96,7 +96,9 @@ func (n *Node) drain(ctx context.Context) error {
 
 func (n *Node) stopListening() {
 	for _, l := range n.listening {
-		_ = l.net.Close() // the server closed it if it served
+		for _, socket := range l.sockets {
+			_ = socket.Close() // the server closed it if it served
+		}
 	}
 	n.serving.Wait()
 }

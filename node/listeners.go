@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/defaultport"
 )
 
 // listener is one address that clients can connect to.
@@ -63,6 +66,15 @@ func reachable(v *config.Values, l listener, hostname func() (string, error)) (s
 		return "", at(v, "advertised.listeners", fmt.Errorf("listener %s advertises no host, and this machine's name is unknown: %w", l.Name, err))
 	}
 	return host, nil
+}
+
+// bind opens the sockets of a listener. configured is false for the default listener.
+func (n *Node) bind(ctx context.Context, l listener, configured bool) ([]net.Listener, error) {
+	if !configured {
+		return defaultport.BindAll(ctx, defaultport.Guard(n.network.Listen), l.Address())
+	}
+	socket, err := n.network.Listen(ctx, "tcp", l.Address())
+	return []net.Listener{socket}, err
 }
 
 // at names the place of a key whose value does not do.

@@ -34,7 +34,7 @@ func TestClientListeners(t *testing.T) {
 		want  []listener
 		err   string
 	}{
-		"nothing configured": {nil, []listener{plain("PLAINTEXT", "", 9092, "localhost", 9092)}, ""},
+		"nothing configured": {nil, []listener{plain("PLAINTEXT", "localhost", 9092, "localhost", 9092)}, ""},
 		"no host: the machine's name": {
 			[]string{"listeners=PLAINTEXT://:9092"},
 			[]listener{plain("PLAINTEXT", "", 9092, "box", 9092)},

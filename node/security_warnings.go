@@ -1,7 +1,6 @@
 package node
 
 import (
-	"net/netip"
 	"strings"
 
 	"github.com/gregor-broker/gregor/auth"
@@ -78,10 +77,7 @@ func servesUnauthenticated(v *config.Values, listener, protocol string) bool {
 }
 
 // onLoopback reports whether only this machine reaches a listener.
-func onLoopback(l config.Listener) bool {
-	ip, err := netip.ParseAddr(l.Host)
-	return strings.EqualFold(l.Host, "localhost") || err == nil && ip.IsLoopback()
-}
+func onLoopback(l config.Listener) bool { return config.IsLoopback(l.Host) }
 
 // warnOfMissingUsers tells of listeners whose passwords are all in the metadata, while that has none.
 func (n *Node) warnOfMissingUsers(v *config.Values) {

@@ -29,7 +29,7 @@ func TestBrokerConfigsAsKafka(t *testing.T) {
 		name, key, value, want string
 	}{
 		{"1", "listeners", "PLAINTEXT://:1", "Cannot update these configs dynamically: [listeners]"},
-		{"1", "listeners", "PLAINTEXT://:9092", ""},
+		{"1", "listeners", "PLAINTEXT://localhost:9092", ""},
 		{"", "listeners", "PLAINTEXT://:9092", "Cannot update these configs at default cluster level, broker id must be specified: [listeners]"},
 		{"", "sasl.jaas.config", "x", "Cannot update these configs at default cluster level, broker id must be specified: [sasl.jaas.config]"},
 		{"1", "ssl.keystore.location", "x", "These security configs can be dynamically updated only per-listener using the listener prefix: [ssl.keystore.location]"},

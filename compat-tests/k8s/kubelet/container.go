@@ -20,7 +20,8 @@ import (
 
 // imageEnv is what the Dockerfile sets.
 var imageEnv = []string{
-	"GREGOR_DEFAULT_LOG_DIR=/var/lib/kafka/data", "GREGOR_DEFAULT_HTTP_ADDRESS=0.0.0.0:9644", "GREGOR_DEFAULT_SCHEMA_REGISTRY_ADDRESS=0.0.0.0:8081",
+	"GREGOR_DEFAULT_LOG_DIR=/var/lib/kafka/data", "GREGOR_DEFAULT_LISTENERS_DEFAULT_HOST=0.0.0.0",
+	"GREGOR_DEFAULT_HTTP_ADDRESS=0.0.0.0:9644", "GREGOR_DEFAULT_SCHEMA_REGISTRY_ADDRESS=0.0.0.0:8081",
 }
 
 // specVariable carries a containerSpec to the first process of a container.

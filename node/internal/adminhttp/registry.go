@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
@@ -62,47 +61,18 @@ func (r *RegistryServer) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// BindRegistry binds an address. For localhost it binds both loopback addresses, because some
-// clients try only one of them. A port in use is an error if the operator configured that port;
+// BindRegistry binds an address, as defaultport.BindAll does. A port in use is an error if the operator configured that port;
 // otherwise any other port is used.
 func BindRegistry(ctx context.Context, listen defaultport.Listen, address string, asked bool, log zerolog.Logger) ([]net.Listener, error) {
 	if !asked {
 		listen = defaultport.Guard(listen)
 	}
-	all, err := bindLocalhost(ctx, listen, address)
+	all, err := defaultport.BindAll(ctx, listen, address)
 	host, port, e := net.SplitHostPort(address)
 	if e == nil && !asked && port != "0" && errors.Is(err, neterr.InUse) {
-		if all, err = bindLocalhost(ctx, listen, net.JoinHostPort(host, "0")); err == nil {
+		if all, err = defaultport.BindAll(ctx, listen, net.JoinHostPort(host, "0")); err == nil {
 			log.Warn().Str("default", address).Stringer("address", all[0].Addr()).Msg("the default schema.registry.address is in use; the schema registry is at another port")
 		}
 	}
 	return all, err
-}
-
-func bindLocalhost(ctx context.Context, listen defaultport.Listen, address string) ([]net.Listener, error) {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil || host != "localhost" {
-		l, err := listen(ctx, "tcp", address)
-		if err != nil {
-			return nil, err
-		}
-		return []net.Listener{l}, nil
-	}
-	four, err := listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", port))
-	if err != nil {
-		return nil, err
-	}
-	all := []net.Listener{four}
-	if tcp, ok := four.Addr().(*net.TCPAddr); ok {
-		port = strconv.Itoa(tcp.Port)
-	}
-	six, err := listen(ctx, "tcp", net.JoinHostPort("::1", port))
-	if errors.Is(err, neterr.InUse) {
-		_ = four.Close()
-		return nil, err
-	}
-	if err == nil { // else the machine has no such address
-		all = append(all, six)
-	}
-	return all, nil
 }

@@ -94,7 +94,7 @@ var authorizations = []authorization{
 }
 
 // TestStrangerGetsNothingThatTheAuthorizerDenies states the rule for all ports: a client on another machine, without a password or a
-// certificate, gets exactly what the listeners and the authorizer grant User:ANONYMOUS, or the node does not start. The one
+// certificate, gets no more than the listeners and the authorizer grant User:ANONYMOUS, or the node does not start. The one
 // exception is controller.listener.accept.plaintext, with which the stranger passes as a node.
 func TestStrangerGetsNothingThatTheAuthorizerDenies(t *testing.T) {
 	t.Parallel()
@@ -169,6 +169,11 @@ func checkStranger(t *testing.T, c *clustertest.Cluster, s stranger, clients, co
 		{"a node's call at the controller", s.speaks(":9093", callsAsNode), nodes},
 		{"etcd's client calls", s.speaks(":9093", opensGRPC), nodes},
 		{"etcd's peer calls", s.speaks(":9093", getsPage("/members", "peerURLs")), nodes},
+		// These are stricter: the console asks for a login without an authorizer, and the metrics do so with one.
+		{"the console", s.speaks(":9644", getsPage("/ui/topics", "salaries")), data && a.settings != nil},
+		{"the commands' routes", s.speaks(":9644", getsPage("/clients/topics", "salaries")), data && a.settings != nil},
+		{"metrics with names", s.speaks(":9644", getsPage("/metrics/kafka", "salaries")), data && a.settings == nil},
+		{"the schemas", s.speaks(":8081", getsPage("/config", "compatibilityLevel")), data},
 	} {
 		if try.got != try.want {
 			t.Errorf("the stranger gets %s: %v, want %v", try.what, try.got, try.want)

@@ -52,6 +52,7 @@ func TestPage(t *testing.T) {
 	term.run("gregor consume -b localhost:9092 orders-before | cmp - <(seq 1000)")
 
 	term.awaitBackup("orders-before", 1000)
+	term.run("echo admin-secret | gregor user create admin -b localhost:9092 && gregor tier backup -b localhost:9092")
 	term.play(rehearse).awaitReady(1)
 	expect(t, term.play(rehearse).output(), `^ *1005\n$`)
 
@@ -65,6 +66,11 @@ func TestPage(t *testing.T) {
 	term.run("seq 1006 1010 | gregor produce orders")
 	term.awaitBackup("orders", ends+5)
 	term.run("gregor tier check --from " + pageBucket + " --records")
+
+	term.run(`kill $! && wait $!; printf '%s\n' sasl.mechanism=SCRAM-SHA-512 sasl.username=admin sasl.password=admin-secret > admin.properties`)
+	term.play(secureDrill).awaitReady(1)
+	expect(t, term.play(secureDrill).output(), `^ *1005\n$`)
+	expect(t, term.run("gregor consume -b localhost:9392 orders --timeout 1s || echo rejected").output(), `^rejected\n$`)
 
 	for heading, blocks := range term.page {
 		if len(blocks) > 0 {

@@ -28,6 +28,7 @@ const (
 	undelete    = "Bring back a deleted topic"
 	goBack      = "Go back in time"
 	rehearse    = "Rehearse a restore"
+	secureDrill = "Secure a drill"
 	twoClusters = "Two clusters and one bucket"
 )
 

@@ -16,7 +16,6 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/testutil"
-	"github.com/gregor-broker/gregor/internal/testutil/released"
 )
 
 // wordingExceptions lists the exported names and released messages that keep a private word.
@@ -63,8 +62,6 @@ func wordRules(tables ...map[string]string) (rules []wordRule) {
 // wordingCheck finds private words in the declared names and in the messages of Go files.
 type wordingCheck struct {
 	nameRules, messageRules []wordRule
-	// promised has "package Name" for each name in release/promise/go.txt.
-	promised map[string]bool
 	// exceptions are by package: an exported name, or a part of a message. used has "package exception" for each that has matched.
 	exceptions map[string][]string
 	used       map[string]bool
@@ -73,22 +70,14 @@ type wordingCheck struct {
 }
 
 var (
-	promisedName  = regexp.MustCompile(`^(\S+): (?:method \(\S+\) |field \w+\.|\w+ )(\w+)(?:.* interface \{(.*)\})?`)
 	wordOfName    = regexp.MustCompile(`[A-Z]?[a-z]+`)
 	nameInMessage = regexp.MustCompile(`--[\w.-]+|\w+(\.\w+)+`) // flags, settings and pages
 )
 
-func newWordingCheck(promise, exceptions []string) *wordingCheck {
+func newWordingCheck(exceptions []string) *wordingCheck {
 	c := &wordingCheck{
 		nameRules: wordRules(testutil.PrivateWords, privateNameWords), messageRules: wordRules(testutil.PrivateWords),
-		promised: map[string]bool{}, exceptions: map[string][]string{}, used: map[string]bool{}, advice: map[string]string{},
-	}
-	for _, line := range promise {
-		if m := promisedName.FindStringSubmatch(line); m != nil {
-			for name := range strings.FieldsSeq(m[2] + " " + strings.ReplaceAll(m[3], ",", " ")) {
-				c.promised[m[1]+" "+name] = true
-			}
-		}
+		exceptions: map[string][]string{}, used: map[string]bool{}, advice: map[string]string{},
 	}
 	for _, line := range exceptions {
 		if pkg, text, ok := strings.Cut(line, " "); ok && pkg != "#" {
@@ -118,7 +107,7 @@ func (c *wordingCheck) checkName(pkg, name string) string {
 		advice = adviceOn(strings.Join(wordOfName.FindAllString(name, -1), " "), c.nameRules)
 		c.advice[name] = advice
 	}
-	if advice == "" || c.promised[pkg+" "+name] {
+	if advice == "" {
 		return ""
 	}
 	if token.IsExported(name) && slices.Contains(c.exceptions[pkg], name) {
@@ -221,7 +210,7 @@ func TestCodeUsesKafkasTerms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newWordingCheck(released.Read(t, "go").Lines, strings.Split(string(exceptions), "\n"))
+	c := newWordingCheck(strings.Split(string(exceptions), "\n"))
 	for _, p := range listPackages(t) {
 		if unbound(p.rel()) || strings.HasSuffix(p.rel(), "/storetest") {
 			continue
@@ -249,8 +238,7 @@ func TestCodeUsesKafkasTerms(t *testing.T) {
 }
 
 func TestPrivateWordsInCodeAreFound(t *testing.T) {
-	promise := []string{"p: func Refuse() error", "p: field Options.Patience time.Duration", "p: type Shards interface { Close, Sleepers }", "q: func Answer()"}
-	exceptions := []string{"# a comment", "p Trouble", "p trouble", "p does not answer"}
+	exceptions := []string{"# a comment", "p Trouble", "p trouble", "p does not answer", "q Answer"}
 	for code, want := range map[string]string{
 		`func refuseAll() {}`:                       `refuseAll: instead of "refuse" write reject`,
 		`type T struct{ maxHTTPAnswer int }`:        `instead of "answer" write response`,
@@ -260,24 +248,23 @@ func TestPrivateWordsInCodeAreFound(t *testing.T) {
 		`var e = errors.New("the leader refused")`:  `instead of "refused" write reject`,
 		`func f() { log.Msg("Nobody is there") }`:   `instead of "nobody"`,
 		`var s = "it does not answer, and refuses"`: `instead of "refuses"`,
-		`func Answer() {}`:                          `instead of "answer"`,  // promised only in another package
+		`func Answer() {}`:                          `instead of "answer"`,  // excepted only in another package
 		`var trouble error`:                         `instead of "trouble"`, // a private name can change
 
-		`func Refuse() {}; type Options struct{ Patience int }; type Shards interface{ Sleepers() }`: "",
-		`type Trouble string; var s = "the source does not answer"`:                                  "",
-		`func writeDeadLetters(planes int) { x.Answer("refused", "raise --patience") }`:              "",
+		`type Trouble string; var s = "the source does not answer"`:                     "",
+		`func writeDeadLetters(planes int) { x.Answer("refused", "raise --patience") }`: "",
 	} {
-		got := newWordingCheck(promise, exceptions).checkFile(t, "p/x.go", []byte("package p\n"+code))
+		got := newWordingCheck(exceptions).checkFile(t, "p/x.go", []byte("package p\n"+code))
 		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0], want)) {
 			t.Errorf("%s: got %q, want %q", code, got, want)
 		}
 	}
 
-	c := newWordingCheck(promise, exceptions)
+	c := newWordingCheck(exceptions)
 	if got := c.checkFile(t, "p/shadow_copier.go", []byte("package p\ntype Trouble string")); len(got) != 1 {
 		t.Errorf("got %q, want a problem with the file's name", got)
 	}
-	if got, want := c.obsolete(), []string{"p does not answer", "p trouble"}; !slices.Equal(got, want) {
+	if got, want := c.obsolete(), []string{"p does not answer", "p trouble", "q Answer"}; !slices.Equal(got, want) {
 		t.Errorf("the obsolete exceptions are %q, want %q", got, want)
 	}
 }

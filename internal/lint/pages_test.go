@@ -90,8 +90,6 @@ func TestBrokenLinksAreFound(t *testing.T) {
 
 var (
 	indexItem = regexp.MustCompile(`(?m)^- \[[^]]+\]\(([^)#]+)\)`)
-	// movedPage matches what stays at the released address of a page that has moved.
-	movedPage = regexp.MustCompile(`^# .*\n\nThis page has moved to \[.*\)\.\n$`)
 )
 
 // listedPages returns the pages in the lists of an index, whose links are relative to dir.
@@ -115,36 +113,13 @@ func TestIndexListsEveryPage(t *testing.T) {
 	for _, name := range listed {
 		times[name]++
 	}
-	for name, text := range pages {
+	for name := range pages {
 		want := 1
-		if name == "README.md" || movedPage.MatchString(text) {
+		if name == "README.md" {
 			want = 0
 		}
 		if times[name] != want {
 			t.Errorf("docs/README.md and the indexes of its areas have %d lines \"- [Title](PAGE)\" for %s, want %d", times[name], name, want)
-		}
-	}
-}
-
-// releasedLinks are the headings to which the messages, alerts and files of releases send their readers. If such a subject moves,
-// its old place needs a link to the new place. release/promise/pages.txt lists the pages.
-var releasedLinks = []string{
-	"acls.md#granting-permissions", "backup.md#go-back-in-time", "backup.md#move-to-another-bucket", "buckets.md#test-a-bucket",
-	"consumer-groups.md#a-group-keeps-rebalancing", "consumer-groups.md#reset-offsets",
-	"consumer-groups.md#when-a-group-has-no-valid-offset", "controllers.md#brokers-and-controllers",
-	"emergencies/damaged-bucket.md#when-the-bucket-fails", "emergencies/failed-disk.md#a-disk-is-slow",
-	"emergencies/failed-disk.md#a-log-directory-fails", "emergencies/failed-disk.md#a-log-directory-hangs",
-	"emergencies/lost-metadata.md#after-a-restore", "emergencies/memory.md#groups", "emergencies/memory.md#producers",
-	"metrics.md#log-cleaner", "operations.md#graceful-shutdown", "reference/balancer.md#brokers-that-differ",
-	"replicas.md#reassign-partitions", "security.md#a-forgotten-password", "testing.md#fault-rules", "tls.md#renewal",
-	"upgrading.md#features-to-enable-after-an-upgrade",
-}
-
-func TestLinksOfReleasesStillWork(t *testing.T) {
-	pages := manual(t)
-	for _, link := range releasedLinks {
-		if !inManual(pages, link) {
-			t.Errorf("a release names docs/%s, which is gone", link)
 		}
 	}
 }

@@ -21,7 +21,7 @@ TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # test binaries, and the tests of the clients beside them, within 6 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./node/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
+SLOWPKGS := ./metadata/etcdembed ./node ./link/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
 CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKGS) | grep tests/clustertest | cut -d ' ' -f 1)

@@ -43,8 +43,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // timeout bounds what a broker is asked to do; a test that leaves a request

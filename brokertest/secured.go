@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/gregor-broker/gregor/internal/launcher"
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 )
 
 // WithTLS requires clients to connect with TLS. Broker.TLS returns their configuration.

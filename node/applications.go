@@ -5,8 +5,8 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/doctor/applications"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/applications"
 )
 
 // newApplications needs the logs and the group coordinator.

@@ -17,8 +17,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/metadata/etcd"
+	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 )
 
 // readTimeout bounds a listing of all metadata. Without a majority there is never an answer.

@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
+	"github.com/gregor-broker/gregor/balancer"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/balancer"
-	"github.com/gregor-broker/gregor/web/registry/rest"
+	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 // newBalancer makes this node's part in balancing. It comes before other nodes can call.

@@ -6,12 +6,12 @@ import (
 	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/broker/peer"
+	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/doctor/holds"
 	"github.com/gregor-broker/gregor/internal/rpc"
-	"github.com/gregor-broker/gregor/node/follow"
-	"github.com/gregor-broker/gregor/node/internal/holds"
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/replication"
-	"github.com/gregor-broker/gregor/web/console/curves"
-	"github.com/gregor-broker/gregor/web/registry/rest"
+	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 // The calls between brokers of the packages that take a function for asking another broker.

@@ -13,12 +13,12 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
-	"github.com/gregor-broker/gregor/web/console"
 )
 
 // console makes the pages under /ui.

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/internal/rpc"
-	"github.com/gregor-broker/gregor/node/internal/backup"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/metadata/service"
 	"github.com/gregor-broker/gregor/storage/remote"
-	"github.com/gregor-broker/gregor/web/console"
 )
 
 // consoleBucket is nil without a bucket.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/web/console/curves"
 )
 
 func (n *Node) lagMeter() lag.Meter {

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/web/console/curves"
 )
 
 // TestLagInSeconds has each group read three partitions, of which its coordinator leads one.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/tests/transcript"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 // startWithLogin has a listener that knows alice, and no authorizer.

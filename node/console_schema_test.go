@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 // TestConsoleReadsRecordsBySchema has every broker show what serializers wrote, whichever leads

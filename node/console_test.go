@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/web/console"
 )
 
 var onThisMachine = console.Viewer{Principal: auth.Anonymous, Address: netip.MustParseAddr("127.0.0.1")}

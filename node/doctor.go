@@ -3,10 +3,10 @@ package node
 import (
 	"slices"
 
-	"github.com/gregor-broker/gregor/node/internal/backup"
-	"github.com/gregor-broker/gregor/node/internal/doctor"
-	"github.com/gregor-broker/gregor/node/internal/metrics"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/backup"
+	"github.com/gregor-broker/gregor/doctor"
+	"github.com/gregor-broker/gregor/metadata/service"
+	"github.com/gregor-broker/gregor/metrics"
 )
 
 // newDoctor needs all parts of the node, except its servers.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 
-// The other cases are in node/internal/doctor. These need etcd, and so the real clock.
+// The other cases are in doctor. These need etcd, and so the real clock.
 func TestDoctorNamesLostVoters(t *testing.T) {
 	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()

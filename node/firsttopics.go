@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/schemastopic"
 	"github.com/gregor-broker/gregor/node/internal/topiclist"
+	"github.com/gregor-broker/gregor/schema/schemastopic"
 )
 
 // firstTopics are the topics of create.topics, in the form that images of Kafka made

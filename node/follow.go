@@ -6,10 +6,10 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
-	"github.com/gregor-broker/gregor/node/follow"
-	"github.com/gregor-broker/gregor/node/internal/cutover"
-	"github.com/gregor-broker/gregor/node/internal/followhttp"
-	"github.com/gregor-broker/gregor/web/registry/rest"
+	"github.com/gregor-broker/gregor/link/cutover"
+	"github.com/gregor-broker/gregor/link/follow"
+	"github.com/gregor-broker/gregor/link/followhttp"
+	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 // newFollow makes this broker's part in following another cluster. It comes before other brokers can call.

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/broker"
 	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/node/internal/metrics"
-	"github.com/gregor-broker/gregor/node/kafkanames"
+	"github.com/gregor-broker/gregor/metrics"
+	"github.com/gregor-broker/gregor/metrics/kafkanames"
 )
 
 // kafkaMetrics serves metrics under the names that dashboards for Apache Kafka ask for.

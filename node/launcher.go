@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/gregor-broker/gregor/internal/launcher/hooks"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/node/hooks"
 )
 
 // attachToLauncher leaves the connections of http.address to gregor dev.

@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/metadata/retry"
 )
 
 // awaitSpace polls, because etcd tells nobody when its size or its alarms change.

@@ -1,8 +1,8 @@
 package node
 
 import (
+	"github.com/gregor-broker/gregor/doctor/progress"
 	"github.com/gregor-broker/gregor/internal/timeleft"
-	"github.com/gregor-broker/gregor/node/internal/progress"
 )
 
 // newProgress comes after newBackup, and before other brokers can call.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/metadata/service"
 )
 
 // registered is the readiness of the metadata: this broker is in the image and

@@ -9,15 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/avro"
-	"github.com/gregor-broker/gregor/web/registry/jsonschema"
-	"github.com/gregor-broker/gregor/web/registry/protobuf"
-	"github.com/gregor-broker/gregor/web/registry/rest"
+	"github.com/gregor-broker/gregor/schema/avro"
+	"github.com/gregor-broker/gregor/schema/jsonschema"
+	"github.com/gregor-broker/gregor/schema/protobuf"
+	"github.com/gregor-broker/gregor/schema/registry"
+	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 const (

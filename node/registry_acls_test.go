@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 // A record in the registry's topic can delete an encryption key or switch compatibility checks off.

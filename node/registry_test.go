@@ -17,8 +17,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/web/registry/decode"
-	"github.com/gregor-broker/gregor/web/registry/rest"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 const withRegistry = "schema.registry.address=127.0.0.1:0"

@@ -15,8 +15,8 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/metadata/etcd"
+	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/users"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )

@@ -11,13 +11,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/broker"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
-	"github.com/gregor-broker/gregor/node/internal/backup"
-	"github.com/gregor-broker/gregor/node/internal/metrics"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/metadata/service"
+	"github.com/gregor-broker/gregor/metrics"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -122,7 +122,7 @@ func (n *Node) nodeOffer(o *Options, server *broker.Metrics) service.Offer {
 	}
 }
 
-// brokerOffer is the console, and the metrics of the packages outside node/internal that only a broker runs.
+// brokerOffer is the console, and the metrics of the core packages that only a broker runs.
 func (n *Node) brokerOffer(o *Options, server *broker.Metrics) service.Offer {
 	pages := n.console(o)
 	n.admin.OnShutdown(pages.Stop)

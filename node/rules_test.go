@@ -94,7 +94,7 @@ func TestRulesHaveTheirTests(t *testing.T) {
 		"node": ".", "controller": "../metadata/controller", "metadata": "../metadata", "replication": "../replication", "peer": "../broker/peer",
 		"broker": "../broker", "storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
 		"etcdembed": "../metadata/etcdembed", "memstore": "../metadata/memstore", "handler": "../broker/handler", "liveness": "internal/liveness",
-		"follow": "follow",
+		"follow": "../link/follow",
 	}
 	testutil.NamedTestsExist(t, "rules_test.go", dirs, 60)
 

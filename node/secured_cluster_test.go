@@ -24,8 +24,8 @@ import (
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
+	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/node/internal/retry"
 	"github.com/gregor-broker/gregor/node/internal/users"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )

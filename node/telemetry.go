@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/telemetry"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/metadata/service"
 )
 
 // followClientMetrics begins to take what clients push, where somebody can see it.

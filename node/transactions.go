@@ -8,9 +8,9 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/coordinator/txn/driver"
+	"github.com/gregor-broker/gregor/coordinator/txn/reconcile"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/reconcile"
 )
 
 // txnConfig takes the coordinator's settings from the broker's.

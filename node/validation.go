@@ -3,7 +3,7 @@ package node
 import (
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/internal/validation"
+	"github.com/gregor-broker/gregor/schema/validation"
 )
 
 // newValidation connects schema validation with the registry.

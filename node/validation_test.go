@@ -21,7 +21,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 const (

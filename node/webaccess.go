@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
 )
 
 // newGate knows the users of HTTP as the clients' listeners know theirs: by the passwords,

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
 // WarnOfPrincipal prints a warning if the principal of an ACL cannot match any client. Brokers store

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/grouplag"
+	"github.com/gregor-broker/gregor/admin/grouplag"
 )
 
 // ReadingGroups lists the groups that read topics, in order of their names.

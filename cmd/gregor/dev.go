@@ -15,8 +15,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // devCluster is what gregor dev runs: brokers in one process, with metadata in memory

@@ -29,7 +29,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sys/unix"
 
-	"github.com/gregor-broker/gregor/internal/launcher"
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 

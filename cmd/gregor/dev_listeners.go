@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // devPortStep is the distance between the ports of two brokers.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
-	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // devUsers is the value of the flag --user.

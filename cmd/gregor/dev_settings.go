@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/launcher"
 )
 
 // override returns what --override says about a key.

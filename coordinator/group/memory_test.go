@@ -85,7 +85,7 @@ func liveBytes() int {
 	return int(stats.HeapAlloc)
 }
 
-// The gate of node/internal/census closes in time only for groups that take much less than their weight, which is 1,060 bytes with
+// The gate of broker/census closes in time only for groups that take much less than their weight, which is 1,060 bytes with
 // one offset, 2,270 with 12 and 7,550 with 60.
 func TestAbandonedGroupsTakeLittleMemory(t *testing.T) {
 	const groups = 500

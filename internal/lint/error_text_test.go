@@ -13,10 +13,10 @@ import (
 // readsErrorTexts names the files that may decide by the text of an error, because a library's errors have no type.
 // Texts of other nodes belong in internal/rpc/older.go, and texts that the commands get in cmd/cli/internal/reason.
 var readsErrorTexts = map[string]string{
-	"broker/secure/pkcs12.go":            "go-pkcs12",
-	"web/registry/protobuf/tolerance.go": "protocompile",
-	"cmd/cli/short/follow.go":            "pflag",
-	"metadata/etcdembed/hold.go":         "etcd",
+	"broker/secure/pkcs12.go":      "go-pkcs12",
+	"schema/protobuf/tolerance.go": "protocompile",
+	"cmd/cli/short/follow.go":      "pflag",
+	"metadata/etcdembed/hold.go":   "etcd",
 }
 
 // A decision by a text changes when somebody rewords a message, and differs between the releases in a cluster.

@@ -45,7 +45,7 @@ var layers = map[string]layer{
 	"storage":                    {ours: []string{"protocol", "storage/vfs"}, third: []string{kerr, zerolog, xsys}},
 	"storage/...":                {ours: []string{"protocol", "storage", "storage/vfs"}, third: []string{kerr, zerolog, datadriven}},
 	"broker/peer":                {ours: []string{"broker/internal/relay", "protocol", "replication"}, third: []string{kmsg, kerr}},
-	"broker/source":              {ours: []string{"broker/peer", "broker/secure", "metadata", "protocol", "replication"}, third: []string{kmsg, kerr, zerolog}},
+	"link/source":                {ours: []string{"broker/peer", "broker/secure", "metadata", "protocol", "replication"}, third: []string{kmsg, kerr, zerolog}},
 	"metadata/controller":        {ours: []string{"protocol", "metadata"}, third: []string{kerr, zerolog}},
 	"replication":                {ours: []string{"protocol", "storage", "metadata", "config"}, third: []string{kerr, zerolog}},
 	"coordinator/runtime":        {ours: []string{"protocol"}, third: []string{kerr, zerolog}},
@@ -71,25 +71,25 @@ var layers = map[string]layer{
 		ours:  []string{"coordinator/share", "metadata", "protocol", "replication", "coordinator/share/sharepartition", "storage"},
 		third: []string{kerr, zerolog},
 	},
-	"web/registry/rest": {
-		ours: []string{"auth", "protocol", "broker/access", "broker/webaccess", "coordinator/runtime", "metadata", "web/registry", "web/registry/decode"}, third: []string{kerr, zerolog},
+	"schema/rest": {
+		ours: []string{"schema/schemacheck", "auth", "protocol", "broker/access", "broker/webaccess", "coordinator/runtime", "metadata", "schema/registry", "schema/decode"}, third: []string{kerr, zerolog},
 	},
-	"web/registry":            {},
-	"web/registry/avro":       {ours: []string{"web/registry", "web/registry/decimal"}, third: []string{twmbAvro}},
-	"broker/access":           {ours: []string{"auth", "config", "internal/apiname", "metadata"}, third: []string{zerolog}},
-	"broker/webaccess":        {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}},
-	"web/console/curves":      {},
-	"broker/lag":              {ours: []string{"metadata", "protocol", "replication", "storage"}},
-	"web/registry/decimal":    {},
-	"web/registry/decode":     {ours: []string{"web/registry"}},
-	"web/registry/jsonschema": {ours: []string{"internal/schemacheck", "web/registry", "web/registry/jsonschema/internal/jsoncheck"}, third: []string{santhosh, xtext}},
-	"web/registry/protobuf":   {ours: []string{"internal/schemacheck", "web/registry", "web/registry/decimal"}, third: []string{protocompile, protobuf}},
+	"schema/registry":   {},
+	"schema/avro":       {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal"}, third: []string{twmbAvro}},
+	"broker/access":     {ours: []string{"auth", "config", "internal/apiname", "metadata"}, third: []string{zerolog}},
+	"broker/webaccess":  {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}},
+	"console/curves":    {},
+	"broker/lag":        {ours: []string{"metadata", "protocol", "replication", "storage"}},
+	"schema/decimal":    {},
+	"schema/decode":     {ours: []string{"schema/registry"}},
+	"schema/jsonschema": {ours: []string{"schema/schemacheck", "schema/registry", "schema/jsonschema/internal/jsoncheck"}, third: []string{santhosh, xtext}},
+	"schema/protobuf":   {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal"}, third: []string{protocompile, protobuf}},
 
 	// Schema validation.
-	"internal/schemacheck":                       {third: []string{jsontext}},
-	"web/registry/jsonschema/internal/jsoncheck": {ours: []string{"internal/schemacheck"}, third: []string{santhosh, jsontext}},
-	"node/internal/validation": {
-		ours:  []string{"broker/access", "broker/handler", "config", "metadata", "protocol", "storage", "web/registry", "web/registry/decode"},
+	"schema/schemacheck":                   {third: []string{jsontext}},
+	"schema/jsonschema/internal/jsoncheck": {ours: []string{"schema/schemacheck"}, third: []string{santhosh, jsontext}},
+	"schema/validation": {
+		ours:  []string{"schema/schemacheck", "broker/access", "broker/handler", "config", "metadata", "protocol", "storage", "schema/registry", "schema/decode"},
 		third: []string{kerr, zerolog},
 	},
 
@@ -121,44 +121,44 @@ var layers = map[string]layer{
 		third: []string{"github.com/twmb/franz-go/pkg/sasl", kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
-		ours:  []string{"protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
+		ours:  []string{"admin/grouplag", "admin/aclcheck", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/source", "coordinator/records", "metadata", "metadata/balance", "node/follow", "protocol"},
+		ours:  []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/schemas": {
-		ours:  []string{"auth", "broker/secure", "cmd/cli", "cmd/cli/internal/jsonfile", "web/registry", "web/registry/avro", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf"},
+		ours:  []string{"admin/recordjson", "auth", "broker/secure", "cmd/cli", "cmd/cli/internal/jsonfile", "schema/registry", "schema/avro", "schema/decode", "schema/jsonschema", "schema/protobuf"},
 		third: []string{sr, protocompile},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"auth", "cmd/cli", "cmd/cli/internal/jsonfile", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
+		ours:  []string{"admin/outcome", "admin/offsetreset", "admin/aclcheck", "auth", "cmd/cli", "cmd/cli/internal/jsonfile", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"web/console":      {ours: []string{"broker/failures", "broker/lag", "web/console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "web/registry", "web/registry/decimal", "web/registry/decode"}, third: []string{kmsg, kerr, kbin}},
-	"node":             {all: true},
-	"node/follow":      {ours: []string{"node/internal/forward", "node/internal/service", "broker/handler", "broker/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
-	"node/kafkanames":  {ours: []string{"broker/lag", "coordinator/group", "metadata", "node/internal/backup", "node/internal/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
-	"kraft":            {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
-	"cmd/migrate":      {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
-	"brokertest":       {ours: []string{"config", "broker/faults"}, third: []string{zerolog, kmsg}},
-	"cmd/gregor":       {all: true},
-	"internal/apiname": {third: []string{kmsg}},
-	"internal/certify": {},
+	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
+	"node":               {all: true},
+	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
+	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
+	"kraft":              {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
+	"cmd/migrate":        {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
+	"brokertest":         {ours: []string{"brokertest/launcher", "config", "broker/faults"}, third: []string{zerolog, kmsg}},
+	"cmd/gregor":         {all: true},
+	"internal/apiname":   {third: []string{kmsg}},
+	"internal/certify":   {},
 	"broker/internal/sharestate": {
 		ours: []string{"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "metadata"}, third: []string{kerr},
 	},
 	"internal/lint": {},
 	"internal/dist": {},
 
-	// The launcher of test brokers stands above node. It is in internal because both brokertest and cmd/gregor import it.
-	"internal/launcher":       {all: true},
-	"internal/launcher/hooks": {},
+	// The launcher of test brokers stands above node.
+	"brokertest/launcher": {all: true},
+	"node/hooks":          {},
 
 	// The manual. Only cmd/gregor links its pages and their renderer.
 	"docs":                         {},
@@ -190,7 +190,7 @@ var layers = map[string]layer{
 	"internal/diagnosis":     {},
 	"internal/clients":       {third: []string{kmsg}},
 	"internal/manual":        {},
-	"internal/grouplag":      {third: []string{kmsg}},
+	"admin/grouplag":         {third: []string{kmsg}},
 	"internal/textwrap":      {},
 	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},
@@ -199,7 +199,7 @@ var layers = map[string]layer{
 	"internal/compaction":    {ours: []string{"internal/tagged"}},
 	"internal/tagged":        {},
 	"internal/uploadbody":    {},
-	"internal/aclcheck":      {third: []string{kmsg}},
+	"admin/aclcheck":         {third: []string{kmsg}},
 	"internal/admincall":     {},
 	"internal/filemode":      {},
 	"internal/firststart":    {},
@@ -210,11 +210,11 @@ var layers = map[string]layer{
 	"internal/background":    {},
 	"internal/diskwatch":     {},
 	"internal/backoff":       {},
-	"internal/outcome":       {third: []string{kerr}},
-	"internal/offsetreset":   {third: []string{kerr, kmsg}},
-	"internal/notation":      {ours: []string{"internal/offsetreset"}},
+	"admin/outcome":          {third: []string{kerr}},
+	"admin/offsetreset":      {ours: []string{"admin/outcome"}, third: []string{kerr, kmsg}},
+	"admin/notation":         {ours: []string{"admin/offsetreset"}},
 	"internal/spelling":      {},
-	"internal/recordjson":    {third: []string{"github.com/go-json-experiment/json"}},
+	"admin/recordjson":       {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/histogram":     {},
 	"internal/pace":          {},
 	"internal/timeleft":      {},
@@ -225,100 +225,100 @@ var layers = map[string]layer{
 	"internal/turns":         {},
 	"node/internal/nodeauth": {ours: []string{"auth", "broker/access", "broker/secure", "config", "metadata"}, third: []string{zerolog}},
 
-	// The parts of node.
-	"node/internal/retry":          {ours: []string{"metadata"}},
+	// The features, and the parts of node.
+	"metadata/retry":               {ours: []string{"metadata"}},
 	"node/internal/reversedial":    {ours: []string{"broker/secure", "metadata", "node/internal/controllerport", "protocol"}, third: []string{kmsg, zerolog}},
 	"node/internal/controllerport": {ours: []string{"auth", "broker/handler", "broker/secure", "protocol"}, third: []string{kmsg}},
-	"node/internal/metrics": {
+	"metrics": {
 		ours: []string{
-			"broker/access", "broker/handler", "node/internal/service",
+			"broker/access", "broker/handler", "metadata/service",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
-			"metadata", "replication", "replication/tier", "storage", "web/registry/rest",
+			"metadata", "replication", "replication/tier", "storage", "schema/rest",
 		},
 		third: []string{prometheus},
 	},
-	"node/internal/liveness":  {ours: []string{"node/internal/service", "metadata", "metadata/controller"}, third: []string{prometheus, kerr, kmsg, zerolog}},
+	"node/internal/liveness":  {ours: []string{"metadata/service", "metadata", "metadata/controller"}, third: []string{prometheus, kerr, kmsg, zerolog}},
 	"node/internal/refresh":   {ours: []string{"metadata"}, third: []string{zerolog}},
-	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "node/internal/retry", "storage/vfs"}, third: []string{zerolog}},
-	"node/internal/firstacls": {ours: []string{"auth", "metadata"}, third: []string{kmsg}},
+	"node/internal/users":     {ours: []string{"auth", "metadata", "metadata/controller", "metadata/retry", "storage/vfs"}, third: []string{zerolog}},
+	"node/internal/firstacls": {ours: []string{"admin/aclcheck", "auth", "metadata"}, third: []string{kmsg}},
 	"node/internal/shardkeys": {ours: []string{"coordinator/records", "coordinator/share", "metadata", "protocol", "storage"}, third: []string{kbin}},
 	"node/internal/topiclist": {},
-	"node/internal/balancer": {
-		ours: []string{"auth", "node/internal/adminhttp", "node/internal/service", "replication", "config", "metadata", "metadata/balance", "storage"}, third: []string{prometheus, kerr, zerolog},
+	"balancer": {
+		ours: []string{"auth", "broker/adminhttp", "metadata/service", "replication", "config", "metadata", "metadata/balance", "storage"}, third: []string{prometheus, kerr, zerolog},
 	},
-	"node/internal/cutover": {
+	"link/cutover": {
 		ours: []string{
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/txn",
-			"metadata", "metadata/controller", "node/follow", "node/internal/reconcile", "replication",
+			"metadata", "metadata/controller", "link/follow", "coordinator/txn/reconcile", "replication",
 		},
 		third: []string{kmsg, kerr},
 	},
-	"node/internal/backup": {
+	"backup": {
 		ours: []string{
-			"auth", "node/internal/adminhttp", "node/internal/service", "config", "metadata", "metadata/backup", "node/internal/retry", "protocol",
+			"auth", "broker/adminhttp", "metadata/service", "config", "metadata", "metadata/backup", "metadata/retry", "protocol",
 			"replication", "replication/tier", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{prometheus, kmsg, kerr, klauspost, zerolog},
 	},
-	"node/internal/reconcile": {
+	"coordinator/txn/reconcile": {
 		ours: []string{
-			"node/internal/service", "coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "protocol",
+			"metadata/service", "coordinator/runtime", "coordinator/txn", "coordinator/txn/driver", "metadata", "protocol",
 			"replication", "storage",
 		},
 		third: []string{prometheus, kerr, zerolog},
 	},
-	"node/internal/adminhttp": {
+	"broker/adminhttp": {
 		ours: []string{
 			"auth", "broker/webaccess",
-			"metadata", "node/internal/service",
+			"metadata", "metadata/service",
 		},
 		third: []string{kerr, zerolog},
 	},
 	"node/internal/testapi": {
-		ours:  []string{"broker/faults", "metadata", "metadata/controller", "node/internal/adminhttp", "node/internal/service"},
+		ours:  []string{"node/hooks", "broker/faults", "metadata", "metadata/controller", "broker/adminhttp", "metadata/service"},
 		third: []string{kmsg, kerr, zerolog},
 	},
-	"node/internal/service": {
+	"metadata/service": {
 		ours:  []string{"metadata"},
 		third: []string{prometheus},
 	},
-	"node/internal/schemastopic": {
+	"schema/schemastopic": {
 		ours: []string{"config", "metadata", "metadata/controller"}, third: []string{kmsg, zerolog},
 	},
 	"node/internal/metadatalog": {ours: []string{"config", "metadata"}, third: []string{zerolog}},
-	"node/internal/grouplog": {
-		ours: []string{"auth", "broker/lag", "coordinator/group", "metadata", "node/internal/adminhttp", "node/internal/service"}, third: []string{kerr, zerolog},
+	"doctor/grouplog": {
+		ours: []string{"auth", "broker/lag", "coordinator/group", "metadata", "broker/adminhttp", "metadata/service"}, third: []string{kerr, zerolog},
 	},
-	"node/internal/doctor": {
+	"doctor": {
 		ours: []string{
-			"auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
-			"broker/secure", "node/internal/adminhttp", "node/internal/applications", "node/internal/census", "node/internal/grouplog", "node/internal/metrics", "node/internal/service", "replication", "storage", "storage/vfs", "web/console",
+			"admin/grouplag", "auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
+			"broker/secure", "broker/adminhttp", "doctor/applications", "broker/census", "doctor/grouplog", "metrics", "metadata/service", "replication", "storage", "storage/vfs", "console",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
 	},
-	"node/internal/applications": {
-		ours:  []string{"auth", "broker/access", "coordinator/group", "coordinator/runtime", "metadata", "node/internal/adminhttp", "node/internal/metrics", "node/internal/service", "storage"},
+	"doctor/applications": {
+		ours:  []string{"auth", "broker/access", "coordinator/group", "coordinator/runtime", "metadata", "broker/adminhttp", "metrics", "metadata/service", "storage"},
 		third: []string{kerr},
 	},
-	"node/internal/census": {
-		ours:  []string{"coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "node/internal/service", "storage"},
+	"broker/census": {
+		ours:  []string{"coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/service", "storage"},
 		third: []string{prometheus, zerolog},
 	},
-	"node/internal/progress": {
-		ours: []string{"auth", "metadata", "node/internal/adminhttp", "node/internal/service", "replication"}, third: []string{zerolog},
+	"doctor/progress": {
+		ours: []string{"auth", "metadata", "broker/adminhttp", "metadata/service", "replication"}, third: []string{zerolog},
 	},
-	"node/internal/holds": {
-		ours: []string{"metadata", "node/internal/service", "replication", "web/console"}, third: []string{prometheus},
+	"doctor/holds": {
+		ours: []string{"metadata", "metadata/service", "replication", "console"}, third: []string{prometheus},
 	},
-	"node/internal/forward": {
-		ours:  []string{"broker/handler", "broker/source", "metadata", "protocol", "replication", "storage"},
+	"link/forward": {
+		ours:  []string{"broker/handler", "link/source", "metadata", "protocol", "replication", "storage"},
 		third: []string{kerr, "golang.org/x/sync"},
 	},
-	"node/internal/followhttp": {
-		ours:  []string{"auth", "broker/webaccess", "metadata", "node/follow", "node/internal/adminhttp", "node/internal/service", "replication", "web/console"},
+	"link/followhttp": {
+		ours:  []string{"auth", "broker/webaccess", "metadata", "link/follow", "broker/adminhttp", "metadata/service", "replication", "console"},
 		third: []string{kerr, prometheus},
 	},
-	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "node/internal/retry", "storage", "storage/vfs"}, third: []string{zerolog}},
+	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "metadata/retry", "storage", "storage/vfs"}, third: []string{zerolog}},
 	"node/internal/shardlog": {ours: []string{"coordinator/runtime", "protocol", "replication", "storage"}},
 }
 
@@ -328,7 +328,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "web/registry", "web/registry/decode", "web/registry/jsonschema", "web/registry/protobuf", "internal/schemacheck", "web/registry/jsonschema/internal/jsoncheck"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

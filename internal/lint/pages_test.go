@@ -88,9 +88,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	}
 }
 
-var (
-	indexItem = regexp.MustCompile(`(?m)^- \[[^]]+\]\(([^)#]+)\)`)
-)
+var indexItem = regexp.MustCompile(`(?m)^- \[[^]]+\]\(([^)#]+)\)`)
 
 // listedPages returns the pages in the lists of an index, whose links are relative to dir.
 func listedPages(index, dir string) (names []string) {

@@ -12,5 +12,5 @@
 //
 // No step gives a broker a replica or a leadership unless the broker is like those that have the partition (Likeness).
 //
-// The package is pure. Package node/internal/balancer collects its input and carries out its plans.
+// The package is pure. Package balancer collects its input and carries out its plans.
 package balance

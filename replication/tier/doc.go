@@ -13,5 +13,5 @@
 //
 // Only one task at a time stores objects of a partition. Otherwise the tasks do not lock each other out. Each computes the next key
 // from the present one, and the controller accepts a change only if the key is still the same and the broker still leads. An object
-// whose change was rejected is unknown to readers. Nothing here deletes from the bucket: node/internal/backup does that.
+// whose change was rejected is unknown to readers. Nothing here deletes from the bucket: backup does that.
 package tier

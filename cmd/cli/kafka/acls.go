@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
-	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
 // Without one of principalOptions, a removal takes all ACLs of its resources.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
-	"github.com/gregor-broker/gregor/internal/aclcheck"
 )
 
 // aclFlags describe the ACLs to create, or select existing ACLs.

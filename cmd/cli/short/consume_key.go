@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
 // keySearch selects the records of consume --key. It needs all partitions, because libraries hash keys differently, and added partitions

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
-	"github.com/gregor-broker/gregor/internal/recordjson"
 	"github.com/gregor-broker/gregor/metadata"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
 // selection is the part of its topics that a consumer without a group reads.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/broker/source"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
 	"github.com/gregor-broker/gregor/internal/tokensource"
+	"github.com/gregor-broker/gregor/link/follow"
+	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/follow"
 )
 
 // following is one command of gregor follow, with the flags that all of them have.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/node/follow"
+	"github.com/gregor-broker/gregor/link/follow"
 )
 
 func (f *following) newSwitch() *cobra.Command {

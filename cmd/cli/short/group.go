@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
-	"github.com/gregor-broker/gregor/internal/grouplag"
-	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
 func newGroup(f *flags) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/offsetreset"
 	"github.com/gregor-broker/gregor/internal/timetext"
 )
 

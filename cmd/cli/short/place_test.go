@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/offsetreset"
+	"github.com/gregor-broker/gregor/admin/offsetreset"
 )
 
 var now = time.Date(2030, 5, 6, 7, 8, 9, 0, time.UTC)

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
-	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
 func newProduce(f *flags) *cobra.Command {

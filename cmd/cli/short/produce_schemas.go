@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
-	"github.com/gregor-broker/gregor/internal/recordjson"
 )
 
 const copyHint = "To copy each record with its own schemas, use --copy-schemas-from CLUSTER|URL in place of --encode"

@@ -3,7 +3,7 @@ package short
 import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/internal/recordjson"
+	"github.com/gregor-broker/gregor/admin/recordjson"
 )
 
 func fromKafka(r *kgo.Record) recordjson.Record {

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/notation"
+	"github.com/gregor-broker/gregor/admin/notation"
 )
 
 var numberWithUnit = regexp.MustCompile(`^[0-9][0-9a-zA-Z., ]*[a-zA-Z]$`)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/offsetreset"
 )
 
 // listUnused fails if a broker is missing, and then lists no topic, so that a script cannot delete a topic that is in use.

@@ -20,7 +20,7 @@ import (
 func RoutesInSource(t testing.TB) (routes []string) {
 	t.Helper()
 	set, packages := token.NewFileSet(), map[string][]*ast.File{}
-	for _, dir := range []string{"node", "web"} {
+	for _, dir := range []string{"backup", "balancer", "broker/adminhttp", "console", "coordinator/txn/reconcile", "doctor", "link", "metrics", "node", "schema"} {
 		err := filepath.WalkDir(filepath.Join(moduleRoot(t), dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -36,7 +36,7 @@ func RoutesInSource(t testing.TB) (routes []string) {
 	route := regexp.MustCompile(`^(?:(GET|POST|PUT|PATCH|DELETE) /?([\w/{}$.-]*)|/(debug/[\w/]*))$`)
 	for dir, files := range packages {
 		port := "http "
-		if strings.Contains(filepath.ToSlash(dir), "/web/registry") {
+		if strings.HasSuffix(filepath.ToSlash(dir), "/schema/rest") {
 			port = "registry "
 		}
 		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}

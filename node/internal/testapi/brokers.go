@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/gregor-broker/gregor/internal/launcher/hooks"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
+	"github.com/gregor-broker/gregor/node/hooks"
 )
 
 // launcher returns the launcher, or what a node can do without one.

@@ -15,12 +15,12 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/broker/faults"
-	"github.com/gregor-broker/gregor/internal/launcher/hooks"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/adminhttp"
-	"github.com/gregor-broker/gregor/node/internal/service"
+	"github.com/gregor-broker/gregor/metadata/service"
+	"github.com/gregor-broker/gregor/node/hooks"
 )
 
 // API has the parts of a node that tests work on.

@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/node/internal/retry"
+	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 

@@ -48,7 +48,7 @@ function renderCodeBlocks(md) {
 export default defineConfig({
   title: "gregor",
   description: "The manual of gregor, a Kafka broker in one binary",
-  head: [["link", { rel: "icon", href: `data:image/svg+xml,${encodeURIComponent(read("web/console/assets/icon.svg"))}` }]],
+  head: [["link", { rel: "icon", href: `data:image/svg+xml,${encodeURIComponent(read("console/assets/icon.svg"))}` }]],
   base: process.env.DOCS_BASE,
   srcDir: "../../docs",
   outDir: "../../bin/site",

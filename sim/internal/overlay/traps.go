@@ -5,7 +5,7 @@ var Traps = []Fault{
 	{"epochs-begin-at-zero", "rule F2", "^P27 |^F[14] |" + stuck + "|" + lost, "./metadata TestEpochsOfShadows", []edit{
 		after("metadata", "func (l *Link) EpochAbove(source int32) int32 {", "return 0"),
 		unless("metadata", "int64(ours)-int64(source) < epochsLeft"),
-		unless("node/follow", "s.LeaderEpoch <= there.LeaderEpoch"),
+		unless("link/follow", "s.LeaderEpoch <= there.LeaderEpoch"),
 	}},
 	{"producer-ids-begin-at-zero", "rule F3", lost + "|^P(5|12) |INVALID_PRODUCER|was fenced after", "./metadata TestProducerIDsLeaveTheSourcesRegion", []edit{
 		{"metadata/follow.go", "if img.producer.next < producerRegion {", "if !PLANTED && img.producer.next < producerRegion {"},
@@ -14,25 +14,25 @@ var Traps = []Fault{
 	{"frozen-shadows-copy", "the state frozen", "^F4 ", "./metadata TestFrozenLinkDoesNotCopy", []edit{
 		{"metadata/follow.go", "l.State == LinkShadow || l.State == LinkClosing)", "l.State == LinkShadow || l.State == LinkClosing || PLANTED && l.State == LinkFrozen)"},
 	}},
-	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./node/follow/oncluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
+	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./link/follow/oncluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
-	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./node/follow/oncluster TestForwarding", []edit{
-		after("node/internal/forward", "func compare(sent protocol.Batch, baseOffset int64, stored protocol.Batch) comparison {", "return sameBatch"),
+	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./link/follow/oncluster TestForwarding", []edit{
+		after("link/forward", "func compare(sent protocol.Batch, baseOffset int64, stored protocol.Batch) comparison {", "return sameBatch"),
 	}},
-	{"forwarded-batch-is-acknowledged-before-the-mirror", "rule F8", "^F8 ", "./node/follow/oncluster TestForwarding", []edit{
-		after("node/internal/forward", "awaitSource()", "for _, w := range appendedOf(writes) { w.outcome.BaseOffset = w.BaseOffset }; return"),
+	{"forwarded-batch-is-acknowledged-before-the-mirror", "rule F8", "^F8 ", "./link/follow/oncluster TestForwarding", []edit{
+		after("link/forward", "awaitSource()", "for _, w := range appendedOf(writes) { w.outcome.BaseOffset = w.BaseOffset }; return"),
 	}},
-	{"forwarded-batch-is-sent-again", "rule F10", "^F10 |^F1 shadow: the source never had", "./node/follow/oncluster TestForwarding", []edit{
-		after("node/internal/forward", "awaitSource()", "if toSource[0].Err != nil { f.producer.Send(req.Conn, toSource[:1], deadline)() }"),
+	{"forwarded-batch-is-sent-again", "rule F10", "^F10 |^F1 shadow: the source never had", "./link/follow/oncluster TestForwarding", []edit{
+		after("link/forward", "awaitSource()", "if toSource[0].Err != nil { f.producer.Send(req.Conn, toSource[:1], deadline)() }"),
 	}},
-	{"forwarded-batches-overtake", "rule F10", "^F10 |^P21 |OUT_OF_ORDER_SEQUENCE_NUMBER", "./node/follow/oncluster TestForwarding", []edit{
-		{"broker/source/producer.go", "p.newest[route]; previous != nil", "p.newest[route]; !PLANTED && previous != nil"},
+	{"forwarded-batches-overtake", "rule F10", "^F10 |^P21 |OUT_OF_ORDER_SEQUENCE_NUMBER", "./link/follow/oncluster TestForwarding", []edit{
+		{"link/source/producer.go", "p.newest[route]; previous != nil", "p.newest[route]; !PLANTED && previous != nil"},
 	}},
-	{"group-returns-without-its-offsets", "move-group --back", "^P24 ", "./node/follow/oncluster TestGroupMovesAndReturns", []edit{
-		after("node/follow", "func (m *groupMove) commitAtSource(ctx context.Context, offsets []Offset) error {", "return nil"),
+	{"group-returns-without-its-offsets", "move-group --back", "^P24 ", "./link/follow/oncluster TestGroupMovesAndReturns", []edit{
+		after("link/follow", "func (m *groupMove) commitAtSource(ctx context.Context, offsets []Offset) error {", "return nil"),
 	}},
-	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./node/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
-		{"node/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
+	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./link/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
+		{"link/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},
 }

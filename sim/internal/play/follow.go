@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 

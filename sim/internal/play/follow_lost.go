@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/sim/internal/judge"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )

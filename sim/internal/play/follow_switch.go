@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node/follow"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 

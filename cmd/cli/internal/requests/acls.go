@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/aclcheck"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregor-broker/gregor/web/registry"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // Check tests a schema by the subject's compatibility level. A new subject accepts any valid schema.

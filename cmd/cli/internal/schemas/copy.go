@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregor-broker/gregor/internal/recordjson"
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // CopyOptions configure a Copier.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/gregor-broker/gregor/internal/recordjson"
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/avro"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/schema/avro"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // Decoder adds the decoded JSON to records.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/gregor-broker/gregor/internal/recordjson"
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/avro"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/schema/avro"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // Encoder writes JSON as a serializer with one schema does.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/recordjson"
-	"github.com/gregor-broker/gregor/web/registry/decode"
+	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 // Part is the key or the value of a record.

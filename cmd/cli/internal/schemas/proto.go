@@ -10,11 +10,11 @@ import (
 
 	"github.com/bufbuild/protocompile/parser/fastscan"
 
+	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/recordjson"
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/decode"
-	"github.com/gregor-broker/gregor/web/registry/protobuf"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/protobuf"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // protoSchema is what protobuf.Format parses.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregor-broker/gregor/web/registry"
-	"github.com/gregor-broker/gregor/web/registry/avro"
-	"github.com/gregor-broker/gregor/web/registry/decode"
-	"github.com/gregor-broker/gregor/web/registry/jsonschema"
-	"github.com/gregor-broker/gregor/web/registry/protobuf"
+	"github.com/gregor-broker/gregor/schema/avro"
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/jsonschema"
+	"github.com/gregor-broker/gregor/schema/protobuf"
+	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 const (

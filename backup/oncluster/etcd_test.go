@@ -1,0 +1,121 @@
+package oncluster
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gregor-broker/gregor/backup"
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/internal/tests/flakystore"
+	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/metadata"
+	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
+	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/storage/remote"
+)
+
+// etcdNode is one node on the real clock, for the commands that read and write the files of the embedded etcd.
+type etcdNode struct {
+	cluster
+	dir    string
+	config *config.Values
+}
+
+func newEtcdNode(t *testing.T) *etcdNode {
+	l, err := testutil.ListenKept()
+	must(t, err)
+	port := l.Addr().(*net.TCPAddr).Port
+	must(t, l.Close())
+	n := &etcdNode{dir: t.TempDir(), cluster: cluster{clustertest.OnThisMachine(t), t, remote.NewMemory()}}
+	flaky := flakystore.New(t, n.bucket)
+	flaky.SetLatency(0)
+	url, withdraw := remote.Publish(fmt.Sprint("backup-", port), flaky)
+	t.Cleanup(withdraw)
+	n.config = clustertest.Values(t, append(slices.Clone(settings),
+		"node.id=1", "process.roles=broker,controller", fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:", port),
+		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", port), "log.dirs="+n.dir, "remote.storage.url="+url,
+		"http.address=", "schema.registry.address=", "log.dir.min.free.bytes=0", "log.dir.high.percent=100", "log.initial.task.delay.ms=0",
+	)...)
+	return n
+}
+
+func (n *etcdNode) start() { must(n.t, n.Launch(node.Options{Config: n.config, Log: n.Logger(1)})) }
+
+func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
+	t.Parallel()
+	c := newEtcdNode(t)
+	c.start()
+	ctx, admin := c.deadline(), kadm.NewClient(c.client())
+	c.CreateTopic("altered", 1, 1, "segment.ms=100")
+	c.awaitPoint("the topic", func(contents map[string]backup.Content) bool { return contents["altered-0"].Topic != "" })
+	c.Await("the metadata names the restore point", func(img *metadata.Image) bool { return img.Backup().Newest != "" })
+	s, _, err := node.ReadMetadata(ctx, c.config)
+	must(t, err)
+	var text strings.Builder
+	file := filepath.Join(t.TempDir(), "metadata.backup")
+	must(t, s.Write(&text))
+	must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+
+	altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("100")}}, "altered")
+	must(t, err)
+	must(t, altered[0].Err)
+	c.CreateTopic("created", 1, 1, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
+	topics := []string{"altered", "created"}
+	for _, topic := range topics {
+		c.writeSegments(topic)
+	}
+	c.awaitPoint("tiered topics", func(contents map[string]backup.Content) bool {
+		return contents["altered-0"].Tiered && contents["created-0"].Tiered
+	})
+	c.Eventually("local retention", func() error {
+		if first, err := filepath.Glob(filepath.Join(c.dir, "*ed-0", "00000000000000000000.log")); len(first) > 0 || err != nil {
+			return fmt.Errorf("%v are left: %w", first, err)
+		}
+		return nil
+	})
+	c.StopAll()
+
+	elsewhere := newEtcdNode(t)
+	if _, err := node.RestoreMetadata(ctx, elsewhere.config, file, nil); err == nil || !strings.Contains(err.Error(), "--override remote.storage.url=") {
+		t.Errorf("a restore with the wrong bucket: %v", err)
+	}
+	done, err := node.RestoreMetadata(ctx, c.config, file, nil)
+	if must(t, err); !slices.Equal(done.Tiered, topics) {
+		t.Errorf("the restore names the topics %q", done.Tiered)
+	}
+	c.start()
+	for _, topic := range topics {
+		c.wantFirstOffsets(topic, 3)
+	}
+}
+
+func TestOnlyADrillMayUseTheDirectoriesOfADrill(t *testing.T) {
+	t.Parallel()
+	testutil.OnlyInFull(t, "etcd starts four times")
+	c := newEtcdNode(t)
+	c.start()
+	c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })
+	c.StopAll()
+	point, err := node.ChooseRestorePoint(t.Context(), c.bucket, "", time.Time{})
+	must(t, err)
+	restore := func(claim node.BucketClaim) error {
+		_, err := node.RestoreFromPoint(c.deadline(), c.config, point, claim, nil)
+		return err
+	}
+	must(t, restore(node.DrillFromBucket))
+	c.start()
+	c.StopAll()
+	if err := restore(node.TakeBucketOver); err == nil || !strings.Contains(err.Error(), "a drill has run") {
+		t.Errorf("a restore after a drill: %v", err)
+	}
+	must(t, restore(node.DrillFromBucket))
+}

@@ -1,0 +1,208 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/admin/aclcheck"
+	"github.com/gregor-broker/gregor/admin/notation"
+	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// The choices of the forms. None is "any" or "match": in a deletion, those would remove many entries.
+var (
+	aclTypes = []kmsg.ACLResourceType{
+		kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourceTypeCluster,
+		kmsg.ACLResourceTypeDelegationToken, kmsg.ACLResourceTypeUser,
+	}
+	aclOperations = []kmsg.ACLOperation{
+		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete,
+		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
+		kmsg.ACLOperationClusterAction, kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens, aclcheck.TwoPhaseCommit, kmsg.ACLOperationAll,
+	}
+	aclPatterns    = []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed}
+	aclPermissions = []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}
+
+	quotaKeys     = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+	quotaEntities = []string{"user", "client-id", "ip"}
+)
+
+func wordOf(choice fmt.Stringer) string {
+	if operation, ok := choice.(kmsg.ACLOperation); ok {
+		return words(aclcheck.OperationName(operation))
+	}
+	return words(choice.String())
+}
+
+func wordsOf[T fmt.Stringer](choices []T) (all []string) {
+	for _, c := range choices {
+		all = append(all, wordOf(c))
+	}
+	return all
+}
+
+// chosen is 0 for a word that is not among the choices.
+func chosen[T fmt.Stringer](choices []T, word string) (none T) {
+	if i := slices.Index(wordsOf(choices), word); i >= 0 {
+		return choices[i]
+	}
+	return none
+}
+
+// accessForm is a page with one of the forms below.
+func accessForm(template, title string) page {
+	return func(v *visit) (*view, error) {
+		return &view{template: template, Title: title, Section: "access", Body: map[string]any{
+			"Form": v.Form, "Types": wordsOf(aclTypes), "Operations": wordsOf(aclOperations), "Patterns": wordsOf(aclPatterns),
+			"Permissions": wordsOf(aclPermissions), "Keys": quotaKeys,
+		}}, nil
+	}
+}
+
+var aclForm, quotaForm = accessForm("acl", "New ACL"), accessForm("quota", "Set a quota")
+
+func aclOf(form url.Values, operation string) (kmsg.CreateACLsRequestCreation, error) {
+	acl := kmsg.CreateACLsRequestCreation{
+		ResourceType: chosen(aclTypes, form.Get("type")), ResourcePatternType: chosen(aclPatterns, form.Get("pattern")), ResourceName: form.Get("name"),
+		Principal: form.Get("principal"), Host: form.Get("host"), Operation: chosen(aclOperations, operation), PermissionType: chosen(aclPermissions, form.Get("permission")),
+	}
+	if acl.ResourceType == 0 || acl.ResourcePatternType == 0 || acl.Operation == 0 || acl.PermissionType == 0 {
+		return acl, errors.New("An ACL needs a permission, an operation, a resource type and a pattern type.")
+	}
+	return acl, nil
+}
+
+func createACLs(v *visit) (string, error) {
+	principal := v.trimmed("principal")
+	if principal == "" || !v.Form.Has("operation") {
+		return "", errors.New("An ACL needs a user and at least one operation.")
+	}
+	if !strings.Contains(principal, ":") {
+		principal = auth.User(principal).String()
+	}
+	req := kmsg.NewPtrCreateACLsRequest()
+	req.Version = 3
+	for _, operation := range v.Form["operation"] {
+		acl, err := aclOf(v.Form, operation)
+		if err != nil {
+			return "", err
+		}
+		acl.Principal, acl.Host, acl.ResourceName = principal, cmp.Or(v.trimmed("host"), "*"), v.trimmed("name")
+		if acl.ResourceType == kmsg.ACLResourceTypeCluster {
+			acl.ResourceName = cmp.Or(acl.ResourceName, metadata.ACLClusterName)
+		}
+		if p := aclcheck.Check(acl, auth.MisspeltName, v.site.o.Logins.ReadsGroups); p.Text != "" && !v.Form.Has("unchecked") {
+			return "", fmt.Errorf("Check this ACL: %s.", p.Text)
+		}
+		req.Creations = append(req.Creations, acl)
+	}
+	resp, err := ask[*kmsg.CreateACLsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	var tally outcome.Tally
+	for i, r := range resp.Results {
+		tally.Add(v.Form["operation"][i], failed(r.ErrorCode, r.ErrorMessage))
+	}
+	return "/ui/access?done=acl-created", tally.Err()
+}
+
+func deleteACL(v *visit) (string, error) {
+	acl, err := aclOf(v.Form, v.FormValue("operation"))
+	if err != nil {
+		return "", err
+	}
+	req := kmsg.NewPtrDeleteACLsRequest()
+	req.Version, req.Filters = 3, []kmsg.DeleteACLsRequestFilter{{
+		ResourceType: acl.ResourceType, ResourcePatternType: acl.ResourcePatternType, ResourceName: &acl.ResourceName,
+		Principal: &acl.Principal, Host: &acl.Host, Operation: acl.Operation, PermissionType: acl.PermissionType,
+	}}
+	resp, err := ask[*kmsg.DeleteACLsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	for _, r := range resp.Results {
+		if err = failed(r.ErrorCode, r.ErrorMessage); err == nil && len(r.MatchingACLs) == 0 {
+			err = outcome.Refusal(errors.New("There is no such ACL."))
+		}
+	}
+	return "/ui/access?done=acl-deleted", err
+}
+
+// quotaEntity reads whom a quota is for. An entity's name is in the field of its type, and the field
+// "every" lists the types whose default is meant.
+func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity, err error) {
+	setting := !v.Form.Has("remove") // a quota with any name can be removed
+	for _, kind := range quotaEntities {
+		switch name, every := v.trimmed(kind), slices.Contains(v.Form["every"], kind); {
+		case every && name != "":
+			return nil, fmt.Errorf("A quota is for one %[1]s or for every %[1]s.", kind)
+		case setting && name == "*":
+			return nil, fmt.Errorf("Quotas have no wildcards. Leave the name empty, and choose every %s.", kind)
+		case setting && kind == "user" && strings.HasPrefix(name, "User:"):
+			return nil, errors.New("A quota takes the user’s name without “User:”.")
+		case every:
+			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind})
+		case name != "":
+			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: &name})
+		}
+	}
+	if len(entity) == 0 {
+		return nil, errors.New("A quota is for a user, a client id or an address.")
+	}
+	return entity, nil
+}
+
+// lacksQuota is false if the visitor cannot describe quotas.
+func (v *visit) lacksQuota(entity []kmsg.AlterClientQuotasRequestEntryEntity, key string) bool {
+	req := kmsg.NewPtrDescribeClientQuotasRequest()
+	req.Version, req.Strict = 1, true
+	for _, part := range entity {
+		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
+		if part.Name == nil {
+			component.MatchType = kmsg.QuotasMatchTypeDefault
+		}
+		req.Components = append(req.Components, component)
+	}
+	resp, err := ask[*kmsg.DescribeClientQuotasResponse](v, v.site.o.BrokerID, req)
+	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) bool {
+		return slices.ContainsFunc(e.Values, func(limit kmsg.DescribeClientQuotasResponseEntryValue) bool { return limit.Key == key })
+	})
+}
+
+// setQuota sets one limit, or removes it with the button "remove".
+func setQuota(v *visit) (string, error) {
+	entity, err := v.quotaEntity()
+	if err != nil {
+		return "", err
+	}
+	op, next := kmsg.AlterClientQuotasRequestEntryOp{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
+	if !op.Remove {
+		next = "/ui/access?done=quota-set"
+		if op.Value, err = strconv.ParseFloat(notation.PlainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
+			return "", fmt.Errorf("“%s” is no number above 0.", v.trimmed("value"))
+		}
+	}
+	if op.Remove && v.lacksQuota(entity, op.Key) {
+		return "", errors.New("There is no such quota.")
+	}
+	req := kmsg.NewPtrAlterClientQuotasRequest()
+	req.Version, req.Entries = 1, []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{op}}}
+	resp, err := ask[*kmsg.AlterClientQuotasResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	for _, e := range resp.Entries {
+		err = failed(e.ErrorCode, e.ErrorMessage)
+	}
+	return next, err
+}

@@ -1,0 +1,284 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/admin/notation"
+	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/internal/topicrule"
+)
+
+// Changes come by POST only, from pages of this site (http.CrossOriginProtection), and go the
+// way of a client's request. A form that was refused is shown again as it was filled in.
+
+var errReadOnly = &failure{http.StatusForbidden, "This console shows and changes nothing: console.read.only is set."}
+
+// preparing is a page that is there for a change only.
+func preparing(form page) page {
+	return func(v *visit) (*view, error) {
+		if v.site.o.ReadOnly {
+			return nil, errReadOnly
+		}
+		const mostForm = 2 << 20
+		v.Body = http.MaxBytesReader(nil, v.Body, mostForm)
+		if err := v.ParseForm(); err != nil {
+			return nil, &failure{http.StatusBadRequest, "The form could not be read: " + err.Error()}
+		}
+		return form(v)
+	}
+}
+
+// changing is a page that answers a form. On success it leads to another one; an error is
+// shown with the form that form makes, or alone where that is nil.
+func changing(change func(v *visit) (next string, err error), form page) page {
+	return preparing(func(v *visit) (*view, error) {
+		next, err := change(v)
+		if err == nil {
+			return &view{redirect: next}, nil
+		}
+		if form == nil {
+			return nil, err
+		}
+		v.notices = slices.Insert(v.notices, 0, v.explain(err))
+		// The change may have used up the visit's time.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(v.Context()), brokerTimeout)
+		defer cancel()
+		v.Request = v.WithContext(ctx)
+		shown, err := form(v)
+		if shown != nil {
+			shown.status, shown.Reloads = http.StatusConflict, false
+		}
+		return shown, err
+	})
+}
+
+// explain says what became of a change that failed.
+func (v *visit) explain(err error) string {
+	result := "The change may or may not have been applied, so check before you repeat it: "
+	switch kind := outcome.Of(err); {
+	case kind == outcome.Refused || !v.sentChange.Load():
+		result = "Nothing was changed: "
+	case kind == outcome.PartlyDone:
+		result = "The change was only partly applied: "
+	}
+	return outcome.Explain(result+reason(err), err)
+}
+
+// done are the texts by which a page confirms a change; the address names one.
+var done = map[string]string{
+	"created": "The topic was created.", "deleted": "The topic was deleted.", "set": "The setting was applied.", "grown": "The partitions were added.",
+	"emptied": "All records were deleted.", "written": "The record was written.", "reset": "The offsets were set.", "group-deleted": "The group was deleted.",
+	"registered": "The schema is registered.", "schema-deleted": "The schema was deleted.", "acl-created": "The ACLs were added.", "acl-deleted": "The ACL was removed.",
+	"password-set": "The password was set.", "password-deleted": "The password was removed.", "quota-set": "The quota was applied.", "quota-removed": "The quota was removed.",
+	"ending": "The transaction is being ended.", "aborted": "The transaction was aborted.",
+	"draining": "The drain was started.", "maintenance": "The broker is in maintenance.", "normal": "The broker is in normal service.",
+	"paused": "The balancer is paused.", "resumed": "The balancer is no longer paused.",
+}
+
+func topicURL(name, rest string) string { return "/ui/topics/" + name + rest }
+
+func newTopicForm(v *visit) (*view, error) {
+	form := map[string]string{"Name": v.FormValue("name"), "Partitions": v.FormValue("partitions"), "Replicas": v.FormValue("replicas"), "Settings": v.FormValue("settings")}
+	return &view{template: "newtopic", Title: "New topic", Section: "topics", Body: form}, nil
+}
+
+// amount reads a number that may be left out; then it is -1, the broker's default.
+func amount(text, what string) (int32, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return -1, nil
+	}
+	n, err := notation.ParseNumber(text, 32)
+	if err != nil || n < 1 {
+		return 0, &failure{http.StatusBadRequest, "“" + text + "” is no number of " + what + "."}
+	}
+	return int32(n), nil
+}
+
+func createTopic(v *visit) (string, error) {
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic = strings.TrimSpace(v.FormValue("name"))
+	var err error
+	if t.NumPartitions, err = amount(v.FormValue("partitions"), "partitions"); err != nil {
+		return "", err
+	}
+	replicas, err := amount(v.FormValue("replicas"), "replicas")
+	if err != nil {
+		return "", err
+	}
+	t.ReplicationFactor = int16(min(replicas, 1<<15-1))
+	for line := range strings.Lines(v.FormValue("settings")) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		key, value, ok := strings.Cut(line, "=")
+		if !ok {
+			return "", &failure{http.StatusBadRequest, "“" + line + "” is no setting: key=value is expected."}
+		}
+		c := kmsg.NewCreateTopicsRequestTopicConfig()
+		c.Name = strings.TrimSpace(key)
+		c.Value = new(notation.PlainValue(c.Name, value))
+		t.Configs = append(t.Configs, c)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.TimeoutMillis, req.Topics = 7, int32(brokerTimeout.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}
+	resp, err := ask[*kmsg.CreateTopicsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	for _, t := range resp.Topics {
+		err = failed(t.ErrorCode, t.ErrorMessage)
+	}
+	return topicURL(t.Topic, "/partitions?done=created"), err
+}
+
+// named are the topics of a request that changes one, whose name is in the address.
+func (v *visit) named() (string, error) {
+	t, err := v.topic(v.PathValue("topic"))
+	if err != nil {
+		return "", err
+	}
+	return t.Name, nil
+}
+
+func deleteTopic(v *visit) (string, error) {
+	name, err := v.named()
+	if err != nil {
+		return "", err
+	}
+	if strings.TrimSpace(v.FormValue("confirm")) != name {
+		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
+	}
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Version, req.TimeoutMillis, req.TopicNames = 5, int32(brokerTimeout.Milliseconds()), []string{name}
+	resp, err := ask[*kmsg.DeleteTopicsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	for _, t := range resp.Topics {
+		err = failed(t.ErrorCode, t.ErrorMessage)
+	}
+	return "/ui/topics?done=deleted", err
+}
+
+// emptyTopic deletes the records that there are now.
+func emptyTopic(v *visit) (string, error) {
+	name, err := v.named()
+	if err != nil {
+		return "", err
+	}
+	if strings.TrimSpace(v.FormValue("confirm")) != name {
+		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
+	}
+	if !v.topicRow(v.img.Topic(name)).Deletes() {
+		return "", errors.New("Records can be deleted only if cleanup.policy includes delete.")
+	}
+	requests := map[int32]*kmsg.DeleteRecordsRequest{}
+	var leaders []int32
+	for id, p := range v.img.Topic(name).Partitions {
+		if p.Leader < 0 {
+			return "", fmt.Errorf("%s-%d has no leader.", name, id)
+		}
+		req := requests[p.Leader]
+		if req == nil {
+			req = kmsg.NewPtrDeleteRecordsRequest()
+			t := kmsg.NewDeleteRecordsRequestTopic()
+			t.Topic = name
+			req.Version, req.TimeoutMillis, req.Topics = 2, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
+			requests[p.Leader] = req
+			leaders = append(leaders, p.Leader)
+		}
+		one := kmsg.NewDeleteRecordsRequestTopicPartition()
+		one.Partition, one.Offset = int32(id), -1 // all up to the high watermark
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, one)
+	}
+	results := slices.Repeat([]error{errors.New("Not all brokers responded.")}, len(v.img.Topic(name).Partitions))
+	askAll(v, leaders, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DeleteRecordsResponse) {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				var reason *string // the response has no message
+				if p.ErrorCode == kerr.PolicyViolation.Code {
+					reason = new(v.img.TopicRules(name).Denial(topicrule.Purge, name))
+				}
+				results[p.Partition] = failed(p.ErrorCode, reason)
+			}
+		}
+	})
+	var tally outcome.Tally
+	for id, err := range results {
+		tally.Add(name+"-"+strconv.Itoa(id), err)
+	}
+	return topicURL(name, "/partitions?done=emptied"), tally.Err()
+}
+
+// setSetting sets a topic's setting, or with the button "reset" takes it back.
+func setSetting(v *visit) (string, error) {
+	name, err := v.named()
+	if err != nil {
+		return "", err
+	}
+	key := v.FormValue("key")
+	var value *string
+	if v.FormValue("reset") == "" {
+		value = new(notation.PlainValue(key, v.FormValue("value")))
+	}
+	return topicURL(name, "/settings?done=set"), v.alterSetting(topicResource, name, key, value)
+}
+
+// alterSetting sets a dynamic setting, or deletes it if the value is nil.
+func (v *visit) alterSetting(kind kmsg.ConfigResourceType, name, key string, value *string) error {
+	return v.alterSettings(kind, name, settingChange(key, value))
+}
+
+func settingChange(key string, value *string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
+	if value == nil {
+		c.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	return c
+}
+
+func (v *visit) alterSettings(kind kmsg.ConfigResourceType, name string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	r := kmsg.NewIncrementalAlterConfigsRequestResource()
+	r.ResourceType, r.ResourceName, r.Configs = kind, name, changes
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Version, req.Resources = 1, append(req.Resources, r)
+	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		err = failed(r.ErrorCode, r.ErrorMessage)
+	}
+	return err
+}
+
+func addPartitions(v *visit) (string, error) {
+	name, err := v.named()
+	if err != nil {
+		return "", err
+	}
+	t := kmsg.NewCreatePartitionsRequestTopic()
+	t.Topic = name
+	if t.Count, err = amount(v.FormValue("count"), "partitions"); err != nil {
+		return "", err
+	}
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.Version, req.TimeoutMillis, req.Topics = 3, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
+	resp, err := ask[*kmsg.CreatePartitionsResponse](v, v.site.o.BrokerID, req)
+	if err != nil {
+		return "", err
+	}
+	for _, t := range resp.Topics {
+		err = failed(t.ErrorCode, t.ErrorMessage)
+	}
+	return topicURL(name, "/partitions?done=grown"), err
+}

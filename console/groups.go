@@ -1,0 +1,242 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// groupRow is one group in a list.
+type groupRow struct {
+	Name string
+	// Kind is classic, consumer, share or streams.
+	Kind, State string
+	// Protocol is what members of a classic group call what they do: "consumer", "connect".
+	Protocol    string
+	Coordinator int32
+	MemberCount int
+	lines       []*groupLine
+	// Lag is the sum of the lines. HasLag says that a leader has responded.
+	Lag     grouplag.Lag
+	HasLag  bool
+	Behind  waiting
+	Chart   *chart
+	verdict status
+}
+
+// Active says that the group has members.
+func (g groupRow) Active() bool { return g.State != "Empty" && g.State != "Dead" }
+
+// Partitions counts the partitions that the group reads.
+func (g groupRow) Partitions() int { return len(g.lines) }
+
+// Special says that members of a classic group do something else than to consume.
+func (g groupRow) Special() bool {
+	return g.Kind == "classic" && g.Protocol != "" && g.Protocol != "consumer"
+}
+
+// Status is the doctor's verdict, or else the state.
+func (g groupRow) Status() status {
+	const farBehind = 2 * time.Minute
+	switch {
+	case g.verdict.Text != "":
+		return g.verdict
+	case g.State == "Stable" && g.Behind.age > farBehind && !g.Behind.atMost: // the doctor reports no lag that shrinks
+		return status{"Stable, behind", "off"}
+	case g.State == "Stable":
+		return status{g.State, "ok"}
+	case !g.Active():
+		return status{g.State, "off"}
+	}
+	return status{g.State, "warn"}
+}
+
+// groups lists those of all coordinators that the viewer may see, by name.
+func (v *visit) groups() []groupRow {
+	var all []groupRow
+	if v.img.Topic(metadata.OffsetsTopic) == nil {
+		return nil // nobody has joined one yet
+	}
+	askAll(v, v.active(), func(int32) kmsg.Request {
+		req := kmsg.NewPtrListGroupsRequest()
+		req.Version = 5
+		return req
+	}, func(id int32, resp *kmsg.ListGroupsResponse) {
+		if err := failed(resp.ErrorCode, nil); err != nil {
+			v.notice("Groups of broker %d are missing: %s", id, reason(err))
+			return
+		}
+		for _, g := range resp.Groups {
+			all = append(all, groupRow{Name: g.Group, Kind: strings.ToLower(g.GroupType), State: g.GroupState, Protocol: g.ProtocolType, Coordinator: id})
+		}
+	})
+	slices.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+const offsetFetchVersion = 8
+
+// place is how far a group has come in a partition. Only a share group's coordinator tells the lag, so ShareLag is -1 for other groups.
+type place struct{ Offset, ShareLag int64 }
+
+// committed asks how far groups have come: in one topic, or with nil in all.
+func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) map[string]map[partition]place {
+	found, _ := v.fetchOffsets(groups, topics) // A page shows the offsets that are known.
+	return found
+}
+
+// fetchOffsets is committed, and also returns an error if an offset may be missing.
+func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) (_ map[string]map[partition]place, err error) {
+	requests := map[int32]*kmsg.OffsetFetchRequest{}
+	shares := map[int32]*kmsg.DescribeShareGroupOffsetsRequest{}
+	var brokers, shareBrokers []int32
+	for _, g := range groups {
+		if g.Kind == "share" {
+			req := shares[g.Coordinator]
+			if req == nil {
+				req = kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+				req.Version = 1
+				shares[g.Coordinator] = req
+				shareBrokers = append(shareBrokers, g.Coordinator)
+			}
+			one := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
+			one.GroupID = g.Name
+			for _, t := range topics {
+				of := kmsg.NewDescribeShareGroupOffsetsRequestGroupTopic()
+				of.Topic, of.Partitions = t.Topic, t.Partitions
+				one.Topics = append(one.Topics, of)
+			}
+			req.Groups = append(req.Groups, one)
+			continue
+		}
+		req := requests[g.Coordinator]
+		if req == nil {
+			req = kmsg.NewPtrOffsetFetchRequest()
+			req.Version = offsetFetchVersion
+			requests[g.Coordinator] = req
+			brokers = append(brokers, g.Coordinator)
+		}
+		one := kmsg.NewOffsetFetchRequestGroup()
+		one.Group, one.Topics = g.Name, topics
+		req.Groups = append(req.Groups, one)
+	}
+	found := map[string]map[partition]place{}
+	outstanding := len(groups)
+	add := func(group, topic string, id int32, at place) {
+		if at.Offset < 0 {
+			return
+		}
+		if found[group] == nil {
+			found[group] = map[partition]place{}
+		}
+		found[group][partition{topic, id}] = at
+	}
+	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.OffsetFetchResponse) {
+		for _, g := range resp.Groups {
+			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					err = cmp.Or(err, failed(p.ErrorCode, nil))
+					add(g.Group, t.Topic, p.Partition, place{p.Offset, -1})
+				}
+			}
+		}
+	})
+	askAll(v, shareBrokers, func(id int32) kmsg.Request { return shares[id] }, func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse) {
+		for _, g := range resp.Groups {
+			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					err = cmp.Or(err, failed(p.ErrorCode, nil))
+					add(g.GroupID, t.Topic, p.Partition, place{p.StartOffset, p.Lag})
+				}
+			}
+		}
+	})
+	if outstanding > 0 {
+		err = cmp.Or(err, errors.New("The group’s offsets are unknown now."))
+	}
+	return found, err
+}
+
+var groupKeys = []sortKey[groupRow]{
+	ascending("name", func(r groupRow) string { return r.Name }).byDefault(),
+	ascending("kind", func(r groupRow) string { return r.Kind }),
+	ascending("state", func(r groupRow) string { return r.Status().rank() }),
+	descending("members", func(r groupRow) int { return r.MemberCount }),
+	descending("lag", func(r groupRow) int64 { return r.Lag.Records }),
+	descending("behind", func(r groupRow) time.Duration { return r.Behind.age }),
+	descending("partitions", func(r groupRow) int { return r.Partitions() }),
+}
+
+// pageOfGroups completes groups with their lag in one topic, or with an empty name in all topics.
+func (v *visit) pageOfGroups(all []groupRow, topic string, offsets func([]groupRow) map[string]map[partition]place) ([]groupRow, pager) {
+	addLags := func(rows []groupRow) { v.addLags(rows, offsets(rows), topic) }
+	rows, p := sortedPage(v, "from", all, groupKeys,
+		lookup[groupRow]{addLags, []string{"state", "members", "lag", "behind", "partitions"}, mostSorted},
+		lookup[groupRow]{v.timeUnread, []string{"state", "behind"}, mostSorted},
+		lookup[groupRow]{v.judgeGroups, []string{"state"}, mostSorted})
+	v.chartGroups(rows, topic)
+	return rows, p
+}
+
+type groupsBody struct {
+	Query, Kind, State string
+	Kinds, States      []string
+	Rows               []groupRow
+	Pager              pager
+}
+
+func listGroups(v *visit) (*view, error) {
+	b := &groupsBody{Query: strings.TrimSpace(v.FormValue("q")), Kind: v.FormValue("kind"), State: v.FormValue("state"), Kinds: []string{"classic", "consumer", "share", "streams"}}
+	all := v.groups()
+	for _, g := range all {
+		if !slices.Contains(b.States, g.State) {
+			b.States = append(b.States, g.State)
+		}
+	}
+	slices.Sort(b.States)
+	all = slices.DeleteFunc(all, func(g groupRow) bool {
+		return !contains(g.Name, b.Query) || b.Kind != "" && g.Kind != b.Kind || b.State != "" && g.State != b.State
+	})
+	b.Rows, b.Pager = v.pageOfGroups(all, "", func(rows []groupRow) map[string]map[partition]place { return v.committed(rows, nil) })
+	return &view{template: "groups", Title: "Groups", Section: "groups", Body: b}, nil
+}
+
+// readers are the groups with offsets in a topic.
+type readersBody struct {
+	Head  topicHead
+	Rows  []groupRow
+	Pager pager
+	// Asked of All groups were looked at.
+	Asked, All int
+}
+
+// mostAsked bounds how many offsets one page asks for, groups times partitions.
+const mostAsked = 100_000
+
+func showReaders(v *visit) (*view, error) {
+	head, err := v.topicHead("groups")
+	if err != nil {
+		return nil, err
+	}
+	groups := v.groups()
+	b := &readersBody{Head: head, All: len(groups)}
+	b.Asked = min(len(groups), max(1, mostAsked/max(1, len(head.Partitions))))
+	of := kmsg.NewOffsetFetchRequestGroupTopic()
+	of.Topic = head.Name
+	for id := range head.Partitions {
+		of.Partitions = append(of.Partitions, int32(id))
+	}
+	committed := v.committed(groups[:b.Asked], []kmsg.OffsetFetchRequestGroupTopic{of})
+	reading := slices.DeleteFunc(groups[:b.Asked], func(g groupRow) bool { return len(committed[g.Name]) == 0 })
+	b.Rows, b.Pager = v.pageOfGroups(reading, head.Name, func([]groupRow) map[string]map[partition]place { return committed })
+	return &view{template: "readers", Title: head.Name + " groups", Section: "topics", Body: b}, nil
+}

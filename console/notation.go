@@ -1,0 +1,64 @@
+package console
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gregor-broker/gregor/admin/notation"
+)
+
+// Readable is a large duration or size with a unit, and otherwise empty.
+func (s setting) Readable() (text string) {
+	n, err := strconv.ParseInt(s.Value, 10, 64)
+	switch {
+	case err != nil || n < 1000 || n == math.MaxInt64:
+	case notation.IsDuration(s.Name) && n <= math.MaxInt64/int64(time.Millisecond):
+		text = ago(time.Duration(n) * time.Millisecond)
+	case notation.IsSize(s.Name):
+		text = byteSize(n)
+	}
+	if text != "" && notation.PlainValue(s.Name, text) != s.Value {
+		return "about " + text
+	}
+	return text
+}
+
+// Examples shows the units that a setting's value may have.
+func (s setting) Examples() string {
+	switch {
+	case notation.IsDuration(s.Name):
+		return "Milliseconds, or a duration such as 7 days, 12h or 30 min."
+	case notation.IsSize(s.Name):
+		return "Bytes, or a size such as 500 MB or 1 GiB."
+	}
+	return ""
+}
+
+// parsePartitions reads a list such as "0, 3-5" for a topic with so many partitions.
+func parsePartitions(text string, count int) ([]int32, error) {
+	chosen := map[int32]bool{}
+	for item := range strings.SplitSeq(text, ",") {
+		first, last, isRange := strings.Cut(item, "-")
+		if !isRange {
+			last = first
+		}
+		from, fromErr := strconv.Atoi(strings.TrimSpace(first))
+		to, toErr := strconv.Atoi(strings.TrimSpace(last))
+		if fromErr != nil || toErr != nil || from > to || to >= count {
+			return nil, &failure{http.StatusBadRequest, fmt.Sprintf("“%s” is no list of partitions, such as 0, 3-5. The topic has the partitions 0 to %d.", text, count-1)}
+		}
+		for id := int32(from); id <= int32(to); id++ {
+			if chosen[id] {
+				return nil, &failure{http.StatusBadRequest, fmt.Sprintf("Partition %d is listed twice.", id)}
+			}
+			chosen[id] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(chosen)), nil
+}

@@ -1,0 +1,140 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-broker/gregor/schema/registry"
+)
+
+var compatibilityLevels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
+
+// withRegistry guards a page that changes schemas. Where this registry is off, another one may own the
+// topic _schemas, and two writers would give one id to different schemas.
+func withRegistry(p page) page {
+	return func(v *visit) (*view, error) {
+		if v.site.o.RegistryOff {
+			return nil, &failure{http.StatusForbidden, "This broker’s schema registry is switched off: schema.registry.address is empty."}
+		}
+		return p(v)
+	}
+}
+
+// schemaDraft is the form that registers a schema.
+type schemaDraft struct {
+	Subject, Kind, Text, References string
+	Kinds                           []string
+	// Checked says that the registry was asked for Problems.
+	Checked  bool
+	Problems []string
+}
+
+func (v *visit) schemaDraft() *schemaDraft {
+	return &schemaDraft{
+		Subject: v.trimmed("subject"), Kind: cmp.Or(v.FormValue("kind"), registry.Avro), Text: strings.TrimPrefix(v.typed("schema"), "\ufeff"),
+		References: v.typed("references"), Kinds: []string{registry.Avro, registry.Protobuf, registry.JSON},
+	}
+}
+
+func (d *schemaDraft) view() *view {
+	return &view{template: "newschema", Title: "Register a schema", Section: "schemas", Body: d}
+}
+
+var referenceLine = regexp.MustCompile(`^(.+?)\s*=\s*(.+?)\s*:\s*(\d{1,9})$`)
+
+// request is the draft as the registry takes it.
+func (d *schemaDraft) request() (any, error) {
+	if d.Subject == "" {
+		return nil, errors.New("The subject is missing.")
+	}
+	if strings.TrimSpace(d.Text) == "" { // The registry would take the newest version's.
+		return nil, errors.New("The schema is missing.")
+	}
+	var references []registry.Ref
+	for line := range strings.Lines(d.References) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		parts := referenceLine.FindStringSubmatch(line)
+		if parts == nil {
+			return nil, fmt.Errorf("“%s” is no reference: name=subject:version is expected.", line)
+		}
+		version, _ := strconv.ParseInt(parts[3], 10, 32) // nine digits at most
+		references = append(references, registry.Ref{Name: parts[1], Subject: parts[2], Version: int32(version)})
+	}
+	return map[string]any{"schema": d.Text, "schemaType": d.Kind, "references": references}, nil
+}
+
+// schemaForm begins with the subject's newest version, if the address names a subject.
+func schemaForm(v *visit) (*view, error) {
+	d := v.schemaDraft()
+	if v.Method == http.MethodGet && d.Subject != "" {
+		newest, err := v.schemaVersion(d.Subject, "")
+		if err != nil {
+			return nil, err
+		}
+		d.Kind, d.Text, d.References = newest.Kind(), newest.Text(), newest.referenceLines()
+	}
+	return d.view(), nil
+}
+
+// checkSchema shows the form again, with what the registry has against the draft.
+func checkSchema(v *visit) (*view, error) {
+	d := v.schemaDraft()
+	var response struct{ Messages []string }
+	request, err := d.request()
+	if err == nil {
+		err = v.registry(http.MethodPost, "/compatibility"+subjectPath(d.Subject)+"/versions?verbose=true", request, &response)
+	}
+	if d.Checked, d.Problems = true, registry.Sentences(response.Messages); err != nil {
+		d.Problems = []string{reason(err)}
+	}
+	return d.view(), nil
+}
+
+func registerSchema(v *visit) (string, error) {
+	d := v.schemaDraft()
+	request, err := d.request()
+	if err != nil {
+		return "", err
+	}
+	var made schemaVersion
+	err = v.registry(http.MethodPost, subjectPath(d.Subject)+"/versions", request, &made)
+	if hasStatus(err, http.StatusConflict) { // The form lists the reasons.
+		err = errors.New("The schema is not compatible with the subject’s versions.")
+	}
+	return schemaURL(d.Subject) + "&done=registered&version=" + strconv.Itoa(made.Version), err
+}
+
+func schemaURL(subject string) string { return "/ui/schema?subject=" + url.QueryEscape(subject) }
+
+func setDefaultLevel(v *visit) (string, error) {
+	return "/ui/schemas?done=set", v.registry(http.MethodPut, "/config", map[string]string{"compatibility": v.FormValue("level")}, nil)
+}
+
+func setSubjectLevel(v *visit) (string, error) {
+	subject := v.FormValue("subject")
+	if subject == "" { // The registry would change the default.
+		return "", errors.New("The subject is missing.")
+	}
+	return schemaURL(subject) + "&done=set", v.registry(http.MethodPut, "/config/"+url.PathEscape(subject), map[string]string{"compatibility": v.FormValue("level")}, nil)
+}
+
+// deleteSchema deletes a version or a whole subject. The registry keeps the ids, so records stay readable.
+func deleteSchema(v *visit) (string, error) {
+	subject := v.FormValue("subject")
+	if v.trimmed("confirm") != subject {
+		return "", errors.New("The name that was typed is not that of the subject.")
+	}
+	path := subjectPath(subject)
+	if version := v.FormValue("version"); version != "" {
+		path += "/versions/" + url.PathEscape(version)
+	}
+	return "/ui/schemas?done=schema-deleted", v.registry(http.MethodDelete, path, nil, nil)
+}

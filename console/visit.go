@@ -1,0 +1,236 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// Viewer is who looks at a page, and from where.
+type Viewer = auth.Requester
+
+// Cluster is all that the pages know of the cluster. node fills it.
+type Cluster interface {
+	Image() *metadata.Image
+	// Ask sends a request to a broker, in the version that the request specifies, with the
+	// permissions of a viewer.
+	Ask(ctx context.Context, who Viewer, broker int32, req kmsg.Request) (kmsg.Response, error)
+	// Unread queries the leaders about positions of groups. Curves returns nil for a broker that does
+	// not respond. Neither method checks permissions.
+	Unread(ctx context.Context, positions []lag.Position) map[lag.Position]lag.Unread
+	Curves(ctx context.Context, broker int32, q curves.Question) *curves.Answer
+	// InTransaction reports whether a coordinator has a partition in a producer's transaction. It does
+	// not check permissions, and fails unless all coordinators respond.
+	InTransaction(ctx context.Context, producer int64, topic string, partition int32) (bool, error)
+	// Seen returns a function that reports whether a viewer may see a topic, or nil if
+	// every user may.
+	Seen(who Viewer) func(topic string) bool
+	// Failures returns the newest errors that a broker returned to clients, after the error with the
+	// given number. The broker keeps errors from the first call on, and for a limited time.
+	Failures(ctx context.Context, who Viewer, broker int32, after int64) ([]Failure, error)
+}
+
+// brokerTimeout is how long a page waits for brokers. The page names a broker that hangs.
+const brokerTimeout = 5 * time.Second
+
+// visit is one request of a viewer.
+type visit struct {
+	*http.Request
+	site *Site
+	who  Viewer
+	img  *metadata.Image
+	sees func(topic string) bool
+	// defaults are what holds for topics that say nothing else.
+	defaults TopicDefaults
+
+	// sentChange says that a request was sent that may have changed something.
+	sentChange atomic.Bool
+
+	mu      sync.Mutex
+	notices []string
+}
+
+func (v *visit) cluster() Cluster { return v.site.o.Cluster }
+
+// trimmed is a field of the form without the blanks around it.
+func (v *visit) trimmed(field string) string { return strings.TrimSpace(v.FormValue(field)) }
+
+// typed is a field with several lines. A form sends line ends as on Windows, whatever was typed.
+func (v *visit) typed(field string) string {
+	return strings.ReplaceAll(v.FormValue(field), "\r\n", "\n")
+}
+
+// notice tells the viewer what the page lacks.
+func (v *visit) notice(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, n := range v.notices {
+		if n == text {
+			return
+		}
+	}
+	const most = 8 // one for each partition of a large topic would be the page
+	if len(v.notices) < most {
+		v.notices = append(v.notices, text)
+	}
+}
+
+// ask has a broker answer.
+func ask[R kmsg.Response](v *visit, broker int32, req kmsg.Request) (R, error) {
+	var none R
+	if !onlyReads(req) {
+		v.sentChange.Store(true)
+	}
+	resp, err := v.cluster().Ask(v.Context(), v.who, broker, req)
+	if err != nil {
+		return none, err
+	}
+	return resp.(R), nil
+}
+
+func onlyReads(req kmsg.Request) bool {
+	name := kmsg.NameForKey(req.Key())
+	return strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") || name == "Fetch" || name == "OffsetFetch"
+}
+
+// requestor sends a viewer's requests to one broker.
+type requestor struct {
+	v      *visit
+	broker int32
+}
+
+// Request implements kmsg.Requestor, with the context of the visit.
+func (r requestor) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return ask[kmsg.Response](r.v, r.broker, req)
+}
+
+// askAll asks brokers side by side, each what request returns for it, and hands the answers
+// to take one after the other. A broker that does not answer is named on the page.
+func askAll[R kmsg.Response](v *visit, brokers []int32, request func(broker int32) kmsg.Request, take func(broker int32, resp R)) {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	for _, id := range brokers {
+		one := func() {
+			resp, err := ask[R](v, id, request(id))
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				v.notice("Broker %d did not respond: %s", id, reason(err))
+				return
+			}
+			take(id, resp)
+		}
+		if len(brokers) == 1 {
+			one()
+			break
+		}
+		wg.Go(one)
+	}
+	wg.Wait()
+}
+
+// active are the brokers that can be asked.
+func (v *visit) active() []int32 {
+	var ids []int32
+	for _, b := range v.img.Brokers() {
+		if !b.Fenced {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// coordinator is the broker that leads the partition of a group or a transactional id, -1
+// if there is none.
+func (v *visit) coordinator(topic, key string) int32 {
+	t := v.img.Topic(topic)
+	if t == nil || len(t.Partitions) == 0 {
+		return metadata.NoLeader
+	}
+	return t.Partitions[v.img.ShardIn(t, key)].Leader
+}
+
+// topics are those that the viewer may see, by name.
+func (v *visit) topics() []*metadata.Topic {
+	all := v.img.Topics()
+	if v.sees == nil {
+		return all
+	}
+	seen := all[:0]
+	for _, t := range all {
+		if v.sees(t.Name) {
+			seen = append(seen, t)
+		}
+	}
+	return seen
+}
+
+// topic is one that the viewer may see. One that is not there and one that may not be seen
+// are the same to who looks.
+func (v *visit) topic(name string) (*metadata.Topic, error) {
+	t := v.img.Topic(name)
+	if t == nil || v.sees != nil && !v.sees(name) {
+		return nil, &failure{http.StatusNotFound, "There is no topic of this name, or you may not see it."}
+	}
+	return t, nil
+}
+
+// told is an error that a broker explained.
+type told struct {
+	text string
+	err  error
+}
+
+func (t *told) Error() string { return t.text }
+func (t *told) Unwrap() error { return t.err }
+
+// reason is an error as people read it.
+func reason(err error) string {
+	var k *kerr.Error
+	var explained *told
+	switch {
+	case errors.As(err, &explained):
+		return explained.text
+	case errors.Is(err, context.DeadlineExceeded):
+		return "it took too long"
+	case errors.As(err, &k):
+		return k.Description
+	}
+	return err.Error()
+}
+
+// isError says whether an error is one of Kafka's.
+func isError(err error, kinds ...*kerr.Error) bool {
+	for _, k := range kinds {
+		if errors.Is(err, k) {
+			return true
+		}
+	}
+	return false
+}
+
+// failed is the error of a code, nil for 0.
+func failed(code int16, text *string) error {
+	if code == 0 {
+		return nil
+	}
+	err := kerr.ErrorForCode(code)
+	if text != nil && *text != "" {
+		return &told{*text, err}
+	}
+	return err
+}

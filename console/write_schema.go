@@ -1,0 +1,139 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/schema/registry"
+)
+
+// recordPart is the key or the value in the form that writes a record.
+type recordPart struct {
+	// Field is "key" or "value". The names of the part's other fields begin with it.
+	Field, Text string
+	// AsText writes Text as it is, even if there is a schema.
+	AsText bool
+	// Subject, Version and Message are as they were typed. Empty means DefaultSubject, the newest
+	// version and the first message.
+	Subject, Version, Message string
+	DefaultSubject            string
+
+	// Schema is nil if the part is written as text. Err says why a schema cannot be used.
+	Schema   *schemaVersion
+	Messages []string
+	Err      error
+	encoder  registry.Encoder
+	// plainJSON says that the topic's schema validation wants no schema id.
+	plainJSON bool
+}
+
+func (v *visit) recordPart(topic, field string) *recordPart {
+	p := &recordPart{
+		Field: field, Text: v.typed(field), AsText: v.FormValue(field+"-as") == "text", DefaultSubject: topic + "-" + field,
+		Subject: v.trimmed(field + "-subject"), Version: v.trimmed(field + "-version"), Message: v.FormValue(field + "-message"),
+	}
+	if t := v.img.Topic(topic); t != nil {
+		p.plainJSON = strings.EqualFold(strings.TrimSpace(t.Configs[field+".schema.validation"]), "json")
+	}
+	if !p.AsText && v.site.o.Schemas != nil {
+		p.Err = v.findSchema(p)
+	}
+	return p
+}
+
+// findSchema fails where it cannot tell whether the topic has a schema. Text in such a topic would stop
+// its consumers.
+func (v *visit) findSchema(p *recordPart) error {
+	if p.Subject == "" {
+		if has, err := v.site.o.Schemas.HasSubject(v.Context(), p.DefaultSubject); !has {
+			return err
+		}
+	}
+	version, err := v.schemaVersion(cmp.Or(p.Subject, p.DefaultSubject), p.Version)
+	if err != nil {
+		return err
+	}
+	encoder, ok := v.site.o.Schemas.Schema(v.Context(), decode.ID{Number: version.ID, Subject: version.Subject}).(registry.Encoder)
+	if !ok {
+		return errors.New("The schema cannot be read.")
+	}
+	p.Schema, p.encoder = version, encoder
+	if set, ok := encoder.(registry.MessageSet); ok {
+		p.Messages = set.Messages()
+	}
+	return nil
+}
+
+// HasRules says that serializers check, change or encrypt this part. The console runs no rules.
+func (p *recordPart) HasRules() bool {
+	return p.Schema != nil && p.Schema.RuleSet != nil && len(p.Schema.RuleSet.DomainRules)+len(p.Schema.RuleSet.EncodingRules) > 0
+}
+
+// Example is JSON with the schema's fields.
+func (p *recordPart) Example() string {
+	if p.Schema == nil {
+		return ""
+	}
+	if !slices.Contains(p.Messages, p.Message) { // It was chosen for another schema.
+		return string(p.encoder.Example(""))
+	}
+	return string(p.encoder.Example(p.Message))
+}
+
+// bytes are what the record gets.
+func (p *recordPart) bytes(withoutRules bool) ([]byte, error) {
+	switch {
+	case p.Err != nil:
+		return nil, fmt.Errorf("The %s cannot be written by its schema. %w", p.Field, p.Err)
+	case p.Schema == nil:
+		return []byte(p.Text), nil
+	case p.HasRules() && !withoutRules:
+		return nil, fmt.Errorf("The schema of the %s has rules, which the console does not run.", p.Field)
+	}
+	payload, err := p.encoder.Payload([]byte(strings.TrimPrefix(p.Text, "\ufeff")), p.Message)
+	if err != nil {
+		return nil, fmt.Errorf("The %s does not fit version %d of %s: %w", p.Field, p.Schema.Version, p.Schema.Subject, err)
+	}
+	if p.plainJSON {
+		return payload, nil
+	}
+	return decode.Join(p.Schema.ID, payload), nil
+}
+
+// fillPart puts a key or value into the form's fields. It is not ok if the form would write something else.
+func (v *visit) fillPart(form url.Values, field string, data []byte, d decoded) (ok bool) {
+	if d.json == nil {
+		if form.Set(field, string(data)); data != nil {
+			form.Set(field+"-as", "text")
+		}
+		return readable(data) && !bytes.ContainsRune(data, '\r')
+	}
+	id, payload, ok := decode.Split(data, nil)
+	var versions []schemaVersion
+	if !ok || v.registry(http.MethodGet, "/schemas/ids/"+id.String()+"/versions?subject="+url.QueryEscape(d.id.Subject), nil, &versions) != nil || len(versions) == 0 {
+		return false
+	}
+	encoder, ok := d.by.(registry.Encoder)
+	if !ok {
+		return false
+	}
+	form.Set(field, string(d.json))
+	form.Set(field+"-subject", versions[0].Subject)
+	form.Set(field+"-version", strconv.Itoa(versions[0].Version))
+	if set, ok := encoder.(registry.MessageSet); ok {
+		form.Set(field+"-message", set.MessageOf(payload))
+	}
+	written, err := encoder.Payload(d.json, form.Get(field+"-message"))
+	// Other bytes put a key into another partition, and may be another branch of a union in Avro.
+	// Values in Protobuf and JSON can differ in order and spaces only.
+	return err == nil && (bytes.Equal(written, payload) || field == "value" && (form.Get("value-message") != "" || json.Valid(payload)))
+}

@@ -1,0 +1,54 @@
+package doctor
+
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/doctor/grouplog"
+	"github.com/gregor-broker/gregor/internal/incident"
+)
+
+// checkRetention names no value of a setting, because that needs another permission than DESCRIBE.
+func (g *groupExam) checkRetention() {
+	if g.checkRecentLoss() {
+		return
+	}
+	for _, b := range g.behind {
+		switch c := g.Config.Topic(g.img.Topic(b.Topic).Configs); {
+		case grouplog.Overtaken(b.Offset, b.logStart):
+			g.reportOvertaken(b.Topic, true).detail("Its offset in %v is %d, and the log starts at %d.", b, b.Offset, b.logStart)
+			return
+		case c.Delete && c.RetentionMs > 0 && b.age.Milliseconds() > c.RetentionMs/5*4:
+			// A new group begins with the oldest records, and catches up.
+			urgent := g.trend.Stagnates() && !b.mayBeRead() && g.shouldRun()
+			g.reportGroup(warningIf(urgent), "group-retention", []string{b.Topic}, "is about to be overtaken by retention in %s", b.Topic).
+				ofKind(kindNearRetention).
+				detail("The timestamp of its first unread record in %v is %v old.", b, rounded(b.age)).
+				cureBy("Start or speed up the consumers, and raise retention.ms or retention.bytes. To see these, run:", command("topic describe", b.Topic))
+			return
+		}
+	}
+}
+
+// checkRecentLoss reports a loss from the group's history, with the place where the consumers have continued.
+func (g *groupExam) checkRecentLoss() (found bool) {
+	lost, latest := g.last(grouplog.RecordsLost), g.last(grouplog.RecordsLost, grouplog.Resumed)
+	if lost.Event == "" || !g.recent(latest) || g.abandoned(lost.Topic) {
+		return false
+	}
+	ago := g.now.Sub(lost.Time)
+	urgent := ago < incident.Kept-time.Minute // excusePurges must still know of a purge
+	f := g.reportOvertaken(lost.Topic, urgent).detail("%v ago, %s.", rounded(ago), lost.Reason)
+	if latest != lost && latest.Topic == lost.Topic {
+		f.Detail += " Then " + latest.Reason + "."
+	}
+	return true
+}
+
+func (g *groupExam) reportOvertaken(topic string, urgent bool) *finding {
+	return g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "was overtaken by retention in %s", topic).
+		ofKind(kindOvertaken).
+		cureBy("Raise the topic's retention. "+latestSkipsTheRest+" To read all partitions from their start, stop the consumers and run:",
+			command("group reset", g.Group, "--to start --topic="+topic))
+}
+
+const latestSkipsTheRest = "With auto.offset.reset=latest, consumers also skip the records that are left."

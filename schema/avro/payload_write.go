@@ -1,0 +1,380 @@
+package avro
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-broker/gregor/internal/timetext"
+	"github.com/gregor-broker/gregor/schema/decimal"
+	"github.com/gregor-broker/gregor/schema/registry"
+)
+
+var _ registry.Encoder = (*Schema)(nil)
+
+const (
+	// maxSteps bounds the work on one payload. Defaults can double with each level, and so can the
+	// attempts to find the branches of nested unions.
+	maxSteps   = 2 << 20
+	maxPayload = 8 << 20
+)
+
+var errCostly = errors.New("the record is too large, or too many of its unions do not name their branch")
+
+// Payload writes JSON in Avro's binary form. It takes what JSON shows, and Avro's own JSON with the
+// names of branches. A missing field gets its default.
+func (s *Schema) Payload(text []byte, _ string) ([]byte, error) {
+	payload, _, err := s.PayloadWithWarning(text)
+	return payload, err
+}
+
+// PayloadWithWarning is Payload, and also warns of JSON that may mean something else than was written.
+func (s *Schema) PayloadWithWarning(text []byte) (payload []byte, warning string, _ error) {
+	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+		return nil, "", fmt.Errorf("this is not JSON: %w", err)
+	}
+	v, err := parseJSON(string(text))
+	if err != nil {
+		return nil, "", errDeepPayload
+	}
+	w := &payloadWriter{}
+	if err := w.value(s.layout(), v); err != nil {
+		return nil, "", cmp.Or(w.limit, err)
+	}
+	if s.layout().kind == "bytes" { // Deserializers would take the length for data: see JSON.
+		_, lengthSize := binary.Varint(w.out)
+		return w.out[lengthSize:], w.warning, nil
+	}
+	return w.out, w.warning, nil
+}
+
+type payloadWriter struct {
+	out          []byte
+	steps, depth int
+	// inDefault is set inside a default, where bytes are always in Avro's own form.
+	inDefault bool
+	// exact rejects other spellings, such as 12.0 for a long, while a union looks for a branch that takes the value as it is.
+	exact   bool
+	warning string
+	// limit is the bound that was passed. No other branch is tried after that.
+	limit error
+}
+
+// misfit is an error at a place in the JSON.
+type misfit struct {
+	// path leads from the place outwards.
+	path []string
+	err  error
+}
+
+func (m *misfit) Error() string {
+	path := slices.Clone(m.path)
+	slices.Reverse(path)
+	return "$" + strings.Join(path, "") + ": " + m.err.Error()
+}
+
+func misfitAt(step string, err error) error {
+	m, ok := errors.AsType[*misfit](err)
+	if !ok {
+		m = &misfit{err: err}
+	}
+	m.path = append(m.path, step)
+	return m
+}
+
+func (l *layout) expected() error {
+	return errors.New("a value of the type " + l.name + " is expected")
+}
+
+func (w *payloadWriter) long(n int) { w.out = binary.AppendVarint(w.out, int64(n)) }
+
+func (w *payloadWriter) sized(b string) {
+	w.long(len(b))
+	w.out = append(w.out, b...)
+}
+
+func (w *payloadWriter) value(l *layout, v *value) error {
+	const bytesPerStep = 64
+	number, _ := v.scalar.(json.Number)
+	w.steps += 1 + len(v.members) + (len(v.text())+len(number)+len(l.symbols)+len(l.branches))/bytesPerStep
+	w.depth++
+	defer func() { w.depth-- }()
+	switch {
+	case w.depth > deepest:
+		w.limit = errDeepPayload
+	case w.steps > maxSteps || len(w.out)+l.size > maxPayload:
+		w.limit = errCostly
+	}
+	switch {
+	case w.limit != nil:
+		return w.limit
+	case l.kind == "union":
+		return w.union(l, v)
+	case l.kind == "record" && v.object:
+		return w.record(l, v)
+	case l.kind == "array" && v.array, l.kind == "map" && v.object:
+		return w.block(l, v)
+	case v.object || v.array:
+		return l.expected()
+	}
+	return w.scalar(l, v.scalar)
+}
+
+func (w *payloadWriter) scalar(l *layout, scalar any) error {
+	switch s := scalar.(type) {
+	case json.Number:
+		return w.number(l, s.String())
+	case string:
+		return w.text(l, s)
+	}
+	switch {
+	case l.kind == "null" && scalar == nil:
+	case l.kind == "boolean" && scalar == true:
+		w.out = append(w.out, 1)
+	case l.kind == "boolean" && scalar == false:
+		w.out = append(w.out, 0)
+	default:
+		return l.expected()
+	}
+	return nil
+}
+
+var numberBits = map[string]int{"int": 32, "long": 64, "float": 32, "double": 64}
+
+func (w *payloadWriter) number(l *layout, text string) error {
+	switch {
+	case l.isDecimal(), l.isVariableDecimal():
+		return w.decimal(l, text)
+	case l.kind == "int", l.kind == "long":
+		n, err := strconv.ParseInt(text, 10, numberBits[l.kind])
+		if err != nil && !w.exact {
+			n, err = strconv.ParseInt(withoutFraction(text), 10, numberBits[l.kind])
+		}
+		if err != nil {
+			return fmt.Errorf("a whole number of %d bits is expected", numberBits[l.kind])
+		}
+		w.out = binary.AppendVarint(w.out, n)
+		return nil
+	}
+	f, err := strconv.ParseFloat(text, numberBits[l.kind])
+	switch {
+	case err == nil && l.kind == "float":
+		w.out = binary.LittleEndian.AppendUint32(w.out, math.Float32bits(float32(f)))
+	case err == nil && l.kind == "double":
+		w.out = binary.LittleEndian.AppendUint64(w.out, math.Float64bits(f))
+	default:
+		return l.expected()
+	}
+	return nil
+}
+
+// withoutFraction turns 1200.0 into 1200. It leaves numbers from 2^53 on, which have probably been rounded to a double.
+func withoutFraction(text string) string {
+	n, ok := decimal.Parse(text)
+	whole, err := n.Rescale(0)
+	if f, _ := strconv.ParseFloat(text, 64); !ok || err != nil || math.Abs(f) >= 1<<53 {
+		return text
+	}
+	return whole.String()
+}
+
+// mayBeBytes says that a quoted decimal may be in Avro's own JSON encoding, in which "09" are the bytes of the number 12345.
+func mayBeBytes(quoted string) bool { return !strings.Contains(quoted, ".") }
+
+const decimalAdvice = "in Avro's JSON encoding it stands for bytes, and so for another amount; write decimals without quotes, or with a point"
+
+func (w *payloadWriter) decimal(l *layout, text string) error {
+	n, ok := decimal.Parse(text)
+	if !ok {
+		return errors.New("a decimal number is expected")
+	}
+	scale := l.scale
+	if l.isVariableDecimal() {
+		scale = n.Scale
+		w.long(scale)
+	}
+	n, err := n.Rescale(scale)
+	if err != nil {
+		return err
+	}
+	if l.precision > 0 && n.Precision() > l.precision {
+		return fmt.Errorf("the number has more than %d digits", l.precision)
+	}
+	b := n.Bytes()
+	sign := byte(int8(b[0]) >> 7)
+	return w.bytes(l, append(bytes.Repeat([]byte{sign}, max(0, l.size-len(b))), b...))
+}
+
+func (w *payloadWriter) bytes(l *layout, b []byte) error {
+	switch {
+	case l.kind != "fixed":
+		w.long(len(b))
+	case len(b) != l.size:
+		return fmt.Errorf("%s has %d bytes, not %d", l.name, l.size, len(b))
+	}
+	w.out = append(w.out, b...)
+	return nil
+}
+
+func (w *payloadWriter) text(l *layout, text string) error {
+	switch l.kind {
+	case "string":
+		w.sized(text)
+		return nil
+	case "enum":
+		i := slices.Index(l.symbols, text)
+		if i < 0 {
+			return fmt.Errorf("a symbol of %s is expected, such as %q", l.name, l.symbols[:min(len(l.symbols), 10)])
+		}
+		w.long(i)
+		return nil
+	case "bytes", "fixed":
+		return w.textAsBytes(l, text)
+	case "float", "double":
+		if isNonFinite(text) {
+			return w.number(l, text)
+		}
+	case "int", "long":
+		if t, ok := timeTypes[l.meaning]; ok {
+			count, err := t.parse(text)
+			if err != nil && !w.exact {
+				count, err = t.parse(timetext.Normalize(text))
+			}
+			if err != nil {
+				return err
+			}
+			return w.number(l, strconv.FormatInt(count, 10))
+		}
+	}
+	return l.expected()
+}
+
+func (w *payloadWriter) textAsBytes(l *layout, text string) error {
+	switch {
+	case w.inDefault:
+	case l.isDecimal(): // Taken as bytes, "12.50" would be a very different amount.
+		if mayBeBytes(text) {
+			w.warning = "a quoted decimal without a point is taken as a number, but " + decimalAdvice
+		}
+		return w.decimal(l, text)
+	case l.isUUID():
+		b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+		if err != nil {
+			return errors.New("a UUID is expected")
+		}
+		return w.bytes(l, b)
+	}
+	b := make([]byte, 0, len(text))
+	for _, c := range text {
+		if c > math.MaxUint8 {
+			return errors.New(`bytes are written as the characters \u0000 to \u00ff`)
+		}
+		b = append(b, byte(c))
+	}
+	return w.bytes(l, b)
+}
+
+func (w *payloadWriter) record(l *layout, v *value) error {
+	given := make(map[string]*value, len(v.members))
+	for _, m := range v.members {
+		given[m.name] = m.value
+	}
+	for _, f := range l.fields {
+		if err := w.field(f, given[f.name]); err != nil {
+			return misfitAt("."+f.name, err)
+		}
+		delete(given, f.name)
+	}
+	for _, m := range v.members {
+		if given[m.name] != nil && !w.inDefault {
+			return misfitAt("."+m.name, errors.New(l.name+" has no such field"))
+		}
+	}
+	return nil
+}
+
+func (w *payloadWriter) field(f fieldLayout, given *value) error {
+	switch {
+	case given != nil:
+		return w.value(f.of, given)
+	case f.defaultValue == nil:
+		return errors.New("the field is missing and has no default")
+	}
+	defer func(was bool) { w.inDefault = was }(w.inDefault)
+	w.inDefault = true
+	return w.value(f.of, f.defaultValue)
+}
+
+// block writes the elements of an array or a map.
+func (w *payloadWriter) block(l *layout, v *value) error {
+	if count := len(v.items) + len(v.members); count > 0 {
+		w.long(count)
+	}
+	for i, item := range v.items {
+		if err := w.value(l.element, item); err != nil {
+			return misfitAt("["+strconv.Itoa(i)+"]", err)
+		}
+	}
+	for _, m := range v.members {
+		w.sized(m.name)
+		if err := w.value(l.element, m.value); err != nil {
+			return misfitAt("."+m.name, err)
+		}
+	}
+	w.long(0)
+	return nil
+}
+
+// union prefers a branch that takes the value as it is spelled, so that 12.0 is a double even if a long comes first.
+func (w *payloadWriter) union(l *layout, v *value) error {
+	if w.exact {
+		return w.branch(l, v)
+	}
+	w.exact = true
+	err := w.branch(l, v)
+	w.exact = false
+	if err != nil {
+		return w.branch(l, v)
+	}
+	return nil
+}
+
+// branch writes the branch that the value names, or else the first one that it fits. If it fails, it has written nothing.
+func (w *payloadWriter) branch(l *layout, v *value) error {
+	start, warning := len(w.out), w.warning
+	var first error
+	fits := func(branch int, v *value) bool {
+		w.long(branch)
+		err := w.value(l.branches[branch], v)
+		if err != nil {
+			w.out, w.warning = w.out[:start], warning
+		}
+		if l.branches[branch].kind != "null" { // "null is expected" helps nobody
+			first = cmp.Or(first, err)
+		}
+		return err == nil
+	}
+	if len(v.members) == 1 && !w.inDefault {
+		named := slices.IndexFunc(l.branches, func(b *layout) bool { return b.name == v.members[0].name })
+		if text, quoted := v.members[0].value.scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && mayBeBytes(text) {
+			return fmt.Errorf("the decimal %.40q is ambiguous: %s", text, decimalAdvice)
+		}
+		if named >= 0 && fits(named, v.members[0].value) {
+			return nil
+		}
+	}
+	for branch := range l.branches {
+		if fits(branch, v) {
+			return nil
+		}
+	}
+	return cmp.Or(first, l.expected())
+}

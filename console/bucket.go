@@ -1,10 +1,7 @@
 package console
 
 import (
-	"context"
 	"errors"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +14,6 @@ import (
 type Bucket struct {
 	// Name is the URL without its parameters.
 	Name string
-	// Problems has the brokers read from the bucket, and returns the reason for each broker that cannot. It may be nil.
-	Problems func(ctx context.Context) map[int32]string
 	// Interval is remote.backup.interval.ms.
 	Interval time.Duration
 	// DescribesCluster says whether a viewer has DESCRIBE on the cluster, which sizes and the state of the backup need.
@@ -95,8 +90,6 @@ const overdueAfter = 10 * time.Minute
 type backupBody struct {
 	metadata.BackupState
 	Name string
-	// Problems lists the brokers that cannot read the bucket, by the reason.
-	Problems map[string][]int32
 	// Taken is the time of the newest restore point, or the zero time if there is none.
 	Taken   time.Time
 	Age     string
@@ -107,7 +100,7 @@ type backupBody struct {
 
 // Troubled says that the overview has a warning about the backup.
 func (b *backupBody) Troubled() bool {
-	return b != nil && (len(b.Problems) > 0 || !b.Drill && (b.Other != "" || b.Paused || b.Overdue || b.Behind > 0))
+	return b != nil && !b.Drill && (b.Other != "" || b.Paused || b.Overdue || b.Behind > 0)
 }
 
 // backup is nil if there is no bucket, or if the viewer may not see it.
@@ -116,13 +109,7 @@ func (v *visit) backup(topics []*metadata.Topic) *backupBody {
 		return nil
 	}
 	settings := v.site.o.Bucket
-	b := &backupBody{BackupState: v.img.Backup(), Name: settings.Name, Problems: map[string][]int32{}}
-	if settings.Problems != nil {
-		problems := settings.Problems(v.Context())
-		for _, id := range slices.Sorted(maps.Keys(problems)) {
-			b.Problems[problems[id]] = append(b.Problems[problems[id]], id)
-		}
-	}
+	b := &backupBody{BackupState: v.img.Backup(), Name: settings.Name}
 	for _, t := range topics {
 		b.Bytes += v.bucketBytes(t)
 	}

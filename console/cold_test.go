@@ -31,7 +31,7 @@ func newColdSite(t *testing.T, loadTime time.Duration) *Site {
 	for i := range 1000 {
 		w.write(partition{"t", 0}, 0, began.Add(time.Duration(i)*time.Second), protocol.None, protocol.Record{Value: fmt.Appendf(nil, "value-%04d", i)})
 	}
-	return New(Options{Cluster: w, Version: "test", Door: Door{Open: true}, Now: time.Now, Defaults: func() TopicDefaults { return TopicDefaults{} }})
+	return New(Options{Cluster: w, Version: "test", Policy: fixed(Policy{HTTPPolicy: openToAll}), Now: time.Now, Defaults: func() TopicDefaults { return TopicDefaults{} }})
 }
 
 func (w *coldWorld) Ask(ctx context.Context, who Viewer, broker int32, req kmsg.Request) (kmsg.Response, error) {

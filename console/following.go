@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -15,83 +16,28 @@ import (
 // Both methods fail with CLUSTER_AUTHORIZATION_FAILED for a viewer who may not describe the cluster.
 type Links interface {
 	// LinkStatus is nil where there is no link.
-	LinkStatus(ctx context.Context, who Viewer) (*LinkStatus, error)
-	Strays(ctx context.Context, who Viewer, link string) ([]Stray, []LinkTrouble, error)
-}
-
-// LinkStatus is how a link stands. It has no secrets.
-type LinkStatus struct {
-	Name, Cluster string
-	Servers       []string
-	State         metadata.LinkState
-	Paused        bool
-	Groups        metadata.LinkGroups
-	// Rate is the limit of each broker, BytesPerSecond what all copy.
-	Rate, BytesPerSecond int64
-	LinkLag
-	Topics   []LinkTopic
-	Parts    []LinkPart
-	Troubles []LinkTrouble
-	Switch   metadata.LinkSwitch
-	Awaited  string
-	Strays   int
-	// Migration is nil unless applications move one at a time.
-	Migration *LinkMigration
-}
-
-// LinkLag is how far some partitions are behind the source.
-type LinkLag struct {
-	Partitions    int
-	RecordsBehind int64
-	SecondsBehind float64
-}
-
-// Behind is SecondsBehind for a page.
-func (l LinkLag) Behind() string { return ago(time.Duration(l.SecondsBehind * float64(time.Second))) }
-
-// LinkTopic is a topic that a link has made. Gone says that the source has deleted it.
-type LinkTopic struct {
-	Name string
-	LinkLag
-	Gone bool
-}
-
-// LinkPart is one kind of thing that a source has. Note says what of it is not followed, and why.
-type LinkPart struct {
-	Name     string
-	Followed bool
-	Note     string
-}
-
-// LinkTrouble has no Topic if it is the link's, and the Partition -1 if it is a topic's.
-type LinkTrouble struct {
-	Topic     string
-	Partition int32
-	What      string
-}
-
-// Stray is a record that the source got after the switch.
-type Stray struct {
-	Topic       string
-	Partition   int32
-	Offset      int64
-	TimestampMs int64
-	Key, Value  []byte
+	LinkStatus(ctx context.Context, who Viewer) (*follow.Status, error)
+	Strays(ctx context.Context, who Viewer, link string) ([]follow.Stray, []follow.Trouble, error)
 }
 
 type followingBody struct {
-	*LinkStatus
-	Status status
-	Own    bool
-	Chart  *chart
-	Steps  []switchStep
-	Query  string
-	Rows   []LinkTopic
-	Pager  pager
+	*follow.Status
+	Label status
+	Own   bool
+	Chart *chart
+	Steps []switchStep
+	Query string
+	Rows  []follow.TopicStatus
+	Pager pager
 	// StrayRows are the first that the viewer may read.
 	StrayRows []lateWriteRow
 	// Sides are the applications at the source, and those that have moved.
 	Sides []migrationSide
+}
+
+// Behind is the time by which some partitions are behind the source.
+func (*followingBody) Behind(l follow.Lag) string {
+	return ago(time.Duration(l.SecondsBehind * float64(time.Second)))
 }
 
 // switchStep is one line of the switch. At is zero where the time is not kept.
@@ -102,18 +48,18 @@ type switchStep struct {
 }
 
 type lateWriteRow struct {
-	Stray
+	follow.Stray
 	Time                 time.Time
 	ShownKey, ShownValue content
 }
 
 var errNoLink = &failure{http.StatusNotFound, "This cluster follows no other. gregor follow add makes a link."}
 
-var linkTopicKeys = []sortKey[LinkTopic]{
-	ascending("name", func(r LinkTopic) string { return r.Name }),
-	descending("partitions", func(r LinkTopic) int { return r.Partitions }),
-	descending("behind", func(r LinkTopic) float64 { return r.SecondsBehind }),
-	descending("records", func(r LinkTopic) int64 { return r.RecordsBehind }).byDefault(),
+var linkTopicKeys = []sortKey[follow.TopicStatus]{
+	ascending("name", func(r follow.TopicStatus) string { return r.Name }),
+	descending("partitions", func(r follow.TopicStatus) int { return r.Partitions }),
+	descending("behind", func(r follow.TopicStatus) float64 { return r.SecondsBehind }),
+	descending("records", func(r follow.TopicStatus) int64 { return r.RecordsBehind }).byDefault(),
 }
 
 func showFollowing(v *visit) (*view, error) {
@@ -127,9 +73,9 @@ func showFollowing(v *visit) (*view, error) {
 	if s == nil {
 		return nil, errNoLink
 	}
-	b := &followingBody{LinkStatus: s, Status: linkStatus(s), Own: s.State == metadata.LinkOwn, Steps: switchSteps(s), Query: v.trimmed("q")}
-	matching := slices.DeleteFunc(slices.Clone(s.Topics), func(t LinkTopic) bool { return !contains(t.Name, b.Query) })
-	slices.SortFunc(matching, func(a, b LinkTopic) int {
+	b := &followingBody{Status: s, Label: linkStatus(s), Own: s.State == metadata.LinkOwn, Steps: switchSteps(s), Query: v.trimmed("q")}
+	matching := slices.DeleteFunc(slices.Clone(s.Topics), func(t follow.TopicStatus) bool { return !contains(t.Name, b.Query) })
+	slices.SortFunc(matching, func(a, b follow.TopicStatus) int {
 		return cmp.Or(cmp.Compare(b.RecordsBehind, a.RecordsBehind), cmp.Compare(a.Name, b.Name))
 	})
 	b.Rows, b.Pager = sortedPage(v, "from", matching, linkTopicKeys)
@@ -145,7 +91,7 @@ func showFollowing(v *visit) (*view, error) {
 	return &view{template: "following", Title: "Following", Section: "following", Body: b, Reloads: !b.Own && s.State != metadata.LinkShadow}, nil
 }
 
-func linkStatus(s *LinkStatus) status {
+func linkStatus(s *follow.Status) status {
 	switch {
 	case s.State == metadata.LinkOwn:
 		return status{Level: "ok", Text: "Switched"}
@@ -159,7 +105,7 @@ func linkStatus(s *LinkStatus) status {
 	return status{Level: "ok", Text: "Copying"}
 }
 
-func switchSteps(s *LinkStatus) []switchStep {
+func switchSteps(s *follow.Status) []switchStep {
 	steps := []switchStep{
 		{Name: "Look", What: "The source has no writers, or its clients are being disconnected."},
 		{Name: "Close", What: "Clients wait here until writes to the source have stopped and all records are copied."},

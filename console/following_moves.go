@@ -1,20 +1,8 @@
 package console
 
-// LinkMigration says which applications still use a link's source, and which have moved. Writes count for a minute.
-type LinkMigration struct {
-	Forward               bool
-	AcceptedRisks         []string
-	TopicsWrittenAtSource []string
-	TopicsOnlyHere        []string
-	ForwardedProducers    []LinkProducer
-	// ActiveGroupsAtSource have members there, and IdleGroupsAtSource only offsets.
-	ActiveGroupsAtSource, IdleGroupsAtSource, MovedGroups []string
-}
-
-// LinkProducer is a client whose batches for a topic the link forwards.
-type LinkProducer struct {
-	Principal, ClientID, Topic string
-}
+import (
+	"github.com/gregor-broker/gregor/link/follow"
+)
 
 // migrationSide lists the applications of one cluster.
 type migrationSide struct {
@@ -38,7 +26,7 @@ func (s *migrationSide) add(kind, detail string, names ...string) {
 	}
 }
 
-func migrationSides(m *LinkMigration) []migrationSide {
+func migrationSides(m *follow.Migration) []migrationSide {
 	source := migrationSide{ID: "at-source", Title: "Still at the source", Empty: "The link sees no application at the source."}
 	source.add("Topic", "Written at the source in the last minute", m.TopicsWrittenAtSource...)
 	source.add("Group", "Has members", m.ActiveGroupsAtSource...)

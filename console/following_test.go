@@ -11,19 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // playedLink answers with its fields.
 type playedLink struct {
-	status *LinkStatus
-	strays []Stray
+	status *follow.Status
+	strays []follow.Stray
 	err    error
 }
 
-func (p *playedLink) LinkStatus(context.Context, Viewer) (*LinkStatus, error) { return p.status, p.err }
+func (p *playedLink) LinkStatus(context.Context, Viewer) (*follow.Status, error) {
+	return p.status, p.err
+}
 
-func (p *playedLink) Strays(context.Context, Viewer, string) ([]Stray, []LinkTrouble, error) {
+func (p *playedLink) Strays(context.Context, Viewer, string) ([]follow.Stray, []follow.Trouble, error) {
 	return p.strays, nil, p.err
 }
 
@@ -65,19 +68,19 @@ func TestFollowing(t *testing.T) {
 	for i := range 4 {
 		w.curves.Record(now.Add(time.Duration(i-3)*curves.Step), map[curves.Key]int64{{Measure: curves.LinkLag}: 8400})
 	}
-	status := &LinkStatus{
+	status := &follow.Status{
 		Name: "old", Servers: []string{attack}, Cluster: attack, State: metadata.LinkShadow, BytesPerSecond: 212e6,
-		LinkLag:  LinkLag{Partitions: 3120, RecordsBehind: 8400, SecondsBehind: 3.2},
-		Parts:    []LinkPart{{Name: "quotas", Note: "needs " + attack}},
-		Troubles: []LinkTrouble{{Topic: "orders", Partition: 7, What: attack}},
+		Lag:      follow.Lag{Partitions: 3120, RecordsBehind: 8400, SecondsBehind: 3.2},
+		Parts:    []follow.Part{{Name: "quotas", Note: "needs " + attack}},
+		Troubles: []follow.Trouble{{Topic: "orders", Partition: 7, What: attack}},
 		Switch:   metadata.LinkSwitch{AskedMs: 1000, Failure: attack},
 	}
 	for i := range 10_000 {
-		status.Topics = append(status.Topics, LinkTopic{Name: fmt.Sprint("t", i), LinkLag: LinkLag{RecordsBehind: int64(i)}})
+		status.Topics = append(status.Topics, follow.TopicStatus{Name: fmt.Sprint("t", i), Lag: follow.Lag{RecordsBehind: int64(i)}})
 	}
 	status.Topics[9998].Gone, status.Topics[9997].Name = true, attack
 	s := w.site()
-	s.o.Links = &playedLink{status: status, strays: []Stray{{Topic: "orders", Offset: 5, Key: []byte(attack), Value: []byte("late")}}}
+	s.o.Links = &playedLink{status: status, strays: []follow.Stray{{Topic: "orders", Offset: 5, Key: []byte(attack), Value: []byte("late")}}}
 	look := func(done int, reloads bool, texts ...string) {
 		t.Helper()
 		shows(t, s, "/ui/following", texts...)
@@ -89,8 +92,8 @@ func TestFollowing(t *testing.T) {
 	look(0, false, "Copying, with errors", "3,120", "3 s", "Up to 8,400", "212 MB/s", "orders-7", "given up", "gregor follow switch old --wait",
 		"quotas", "needs", ">t9999<", "Gone at the source", "1 to 50 of 10,000")
 	shows(t, s, "/ui/following?q=t1234", ">t1234<")
-	status.Migration = &LinkMigration{Forward: true, ActiveGroupsAtSource: []string{"fraud", attack}, MovedGroups: []string{"billing"}}
-	status.Migration.ForwardedProducers = []LinkProducer{{Principal: "User:shop", ClientID: attack, Topic: "orders"}}
+	status.Migration = &follow.Migration{Forward: true, ActiveGroupsAtSource: []string{"fraud", attack}, MovedGroups: []string{"billing"}}
+	status.Migration.ForwardedProducers = []follow.ForwardedProducer{{Principal: "User:shop", ClientID: attack, Topic: "orders"}}
 	look(0, false, "Forwarding", "Still at the source", "fraud", "Has members", "Moved to gregor", "billing", "Writes to orders as User:shop")
 	status.State, status.Awaited = metadata.LinkFrozen, attack
 	look(2, true, "Switching", "Waiting:", "Close", "1970-01-01 00:00:01", "Compare", "Under way", "To come")

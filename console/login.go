@@ -25,9 +25,7 @@ type Policy struct {
 type Logins struct {
 	// Check verifies a user's password for a client at an address. Without it no password is accepted.
 	Check func(ctx context.Context, from netip.Addr, user, password string) (auth.Principal, error)
-	// Token returns the principal of a request's bearer token, or auth.Anonymous without a usable token. It may be nil.
-	Token func(r *http.Request) (auth.Principal, error)
-	// TokenIdentity replaces Token if it is set, and also returns the token's groups.
+	// TokenIdentity returns the principal and the groups of a request's bearer token, or auth.Anonymous without a usable token. It may be nil.
 	TokenIdentity func(r *http.Request) (auth.Identity, error)
 	// ReadsGroups says that the broker reads groups from tokens, so that ACLs for groups can match.
 	ReadsGroups bool
@@ -98,14 +96,10 @@ func (s *Site) admit(r *http.Request) (Viewer, error) {
 }
 
 func (s *Site) tokenHolder(r *http.Request) (auth.Identity, error) {
-	switch logins := &s.o.Logins; {
-	case logins.TokenIdentity != nil:
-		return logins.TokenIdentity(r)
-	case logins.Token != nil:
-		principal, err := logins.Token(r)
-		return auth.Identity{Principal: principal}, err
+	if s.o.Logins.TokenIdentity == nil {
+		return auth.Identity{Principal: auth.Anonymous}, nil
 	}
-	return auth.Identity{Principal: auth.Anonymous}, nil
+	return s.o.Logins.TokenIdentity(r)
 }
 
 // session finds a login whose user's password has not changed since.

@@ -44,9 +44,16 @@ func (g *guest) do(method, path, form string, header ...string) *httptest.Respon
 	return rec
 }
 
+var (
+	openToAll         = auth.HTTPPolicy{AnonymousRemote: true, Testing: true}
+	openToThisMachine = auth.HTTPPolicy{AnonymousLocal: true}
+)
+
+func fixed(p Policy) func() Policy { return func() Policy { return p } }
+
 func TestLinkOfThisMachineServesNobodyElse(t *testing.T) {
 	s, told := newWorld(t, 1).site(), ""
-	s.o.Policy, s.o.Logins = policyAndLogins(Door{Links: LinksFromThisMachine, Operator: auth.User("admin"), Tell: func(path string) { told = path }})
+	s.o.Policy, s.o.Logins = fixed(Policy{Links: LinksFromThisMachine}), Logins{Operator: auth.User("admin"), Tell: func(path string) { told = path }}
 	here := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
 	here.do("POST", "/ui/login/link", "")
 	secret := strings.TrimPrefix(told, "/ui/login?")
@@ -68,28 +75,28 @@ func TestLinkOfThisMachineServesNobodyElse(t *testing.T) {
 func TestWhoMayLook(t *testing.T) {
 	s := newWorld(t, 1).site()
 	for _, c := range []struct {
-		door         Door
+		policy       auth.HTTPPolicy
 		remote, host string
 		header       []string
 		in           bool
 	}{
-		{Door{Strangers: true}, "127.0.0.1:1", "localhost:9644", nil, true},
-		{Door{Strangers: true}, "[::1]:1", "[::1]:9644", nil, true},
-		{Door{}, "127.0.0.1:1", "localhost:9644", nil, false},
-		{Door{Strangers: true}, "192.0.2.7:1", "192.0.2.1:9644", nil, false},
-		{Door{Strangers: true, Guarded: true}, "192.0.2.7:1", "192.0.2.1:9644", nil, true},
-		{Door{Guarded: true}, "192.0.2.7:1", "192.0.2.1:9644", nil, false},
-		{Door{Open: true}, "192.0.2.7:1", "gregor:9644", nil, true},
-		{Door{Open: true}, "127.0.0.1:1", "rebound.example.com", nil, false},
-		{Door{Strangers: true}, "127.0.0.1:1", "rebound.example.com", nil, false},
-		{Door{Strangers: true}, "127.0.0.1:1", "localhost", []string{"X-Forwarded-For", "192.0.2.7"}, false},
-		{Door{Strangers: true}, "127.0.0.1:1", "localhost", []string{"Forwarded", "for=192.0.2.7"}, false},
+		{openToThisMachine, "127.0.0.1:1", "localhost:9644", nil, true},
+		{openToThisMachine, "[::1]:1", "[::1]:9644", nil, true},
+		{auth.HTTPPolicy{}, "127.0.0.1:1", "localhost:9644", nil, false},
+		{openToThisMachine, "192.0.2.7:1", "192.0.2.1:9644", nil, false},
+		{auth.HTTPPolicy{AnonymousLocal: true, AnonymousRemote: true, Authorizes: true}, "192.0.2.7:1", "192.0.2.1:9644", nil, true},
+		{auth.HTTPPolicy{AnonymousRemote: true, Authorizes: true}, "192.0.2.7:1", "192.0.2.1:9644", nil, false},
+		{openToAll, "192.0.2.7:1", "gregor:9644", nil, true},
+		{openToAll, "127.0.0.1:1", "rebound.example.com", nil, false},
+		{openToThisMachine, "127.0.0.1:1", "rebound.example.com", nil, false},
+		{openToThisMachine, "127.0.0.1:1", "localhost", []string{"X-Forwarded-For", "192.0.2.7"}, false},
+		{openToThisMachine, "127.0.0.1:1", "localhost", []string{"Forwarded", "for=192.0.2.7"}, false},
 	} {
-		s.o.Policy, s.o.Logins = policyAndLogins(c.door)
+		s.o.Policy = fixed(Policy{HTTPPolicy: c.policy})
 		g := guest{t: t, site: s, host: c.host, remote: c.remote}
 		rec := g.do("GET", "/ui/topics?q=a", "", c.header...)
 		if in := rec.Code == http.StatusOK; in != c.in {
-			t.Errorf("%+v, from %s at %s with %q: %d", c.door, c.remote, c.host, c.header, rec.Code)
+			t.Errorf("%+v, from %s at %s with %q: %d", c.policy, c.remote, c.host, c.header, rec.Code)
 		}
 		if to := rec.Header().Get("Location"); !c.in && to != "/ui/login?next=%2Fui%2Ftopics%3Fq%3Da" {
 			t.Errorf("leads to %q", to)
@@ -103,12 +110,13 @@ func TestWhoMayLook(t *testing.T) {
 func TestSessionsChangeAccess(t *testing.T) {
 	s := newWorld(t, 1).site()
 	link, password := "", "first"
-	s.o.Policy, s.o.Logins = policyAndLogins(Door{
-		Open: true, Logins: true, Operator: auth.Anonymous, Tell: func(path string) { link = path }, Stamp: func(string) string { return password },
-		Login: func(_ context.Context, _ netip.Addr, user, _ string) (auth.Principal, error) {
+	s.o.Policy = fixed(Policy{HTTPPolicy: auth.HTTPPolicy{AnonymousRemote: true, Testing: true, Authenticates: true}})
+	s.o.Logins = Logins{
+		Operator: auth.Anonymous, Tell: func(path string) { link = path }, Stamp: func(string) string { return password },
+		Check: func(_ context.Context, _ netip.Addr, user, _ string) (auth.Principal, error) {
 			return auth.User(user), nil
 		},
-	})
+	}
 	g := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
 	want := func(when string, status int) {
 		t.Helper()
@@ -132,12 +140,12 @@ func TestLogin(t *testing.T) {
 	s.o.Now = func() time.Time { return now }
 	s.sessions.now = s.o.Now
 	var told string
-	s.o.Policy, s.o.Logins = policyAndLogins(Door{Operator: auth.User("admin"), Tell: func(path string) { told = path }, Login: func(_ context.Context, _ netip.Addr, user, password string) (auth.Principal, error) {
+	s.o.Policy, s.o.Logins = fixed(Policy{}), Logins{Operator: auth.User("admin"), Tell: func(path string) { told = path }, Check: func(_ context.Context, _ netip.Addr, user, password string) (auth.Principal, error) {
 		if user != "alice" || password != "right" {
 			return auth.Principal{}, errors.New("wrong")
 		}
 		return auth.User(user), nil
-	}})
+	}}
 	password := "first"
 	s.o.Logins.Stamp = func(string) string { return password }
 	g := &guest{t: t, site: s, host: "kafka1.example.com:9644", remote: "192.0.2.7:1"}

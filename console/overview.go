@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -25,17 +26,9 @@ type overviewBody struct {
 	Traffic traffic
 	Active  []groupRow
 	Backup  *backupBody
-	Holds   []CompactionHold
 	// Bypassed says that a broker in Replication has a problem.
-	Replication []BucketReplication
+	Replication []peer.RelayReport
 	Bypassed    bool
-}
-
-// CompactionHold is a broker for whose replicas the leaders keep tombstones and transaction markers.
-type CompactionHold struct {
-	Broker int32
-	// Partitions counts those replicas, and InISR the ones among them that are in the ISR.
-	Partitions, InISR int
 }
 
 func overview(v *visit) (*view, error) {
@@ -56,9 +49,6 @@ func overview(v *visit) (*view, error) {
 		}
 	}
 	probing.Go(func() { b.Traffic = v.traffic(ofUsers...) })
-	if holds := v.site.o.CompactionHolds; holds != nil {
-		b.Holds = holds(v.Context(), v.who)
-	}
 	const shown = 5
 	b.TroubleTotal, b.Trouble = len(b.Trouble), b.Trouble[:min(len(b.Trouble), shown)]
 	b.Rows = v.brokerRows()

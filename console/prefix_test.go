@@ -52,7 +52,7 @@ func TestInvalidPrefixIsRejected(t *testing.T) {
 
 func TestLoginBelowAPrefix(t *testing.T) {
 	s, link := newWorld(t, 1).site(), ""
-	s.o.Policy, s.o.Logins = policyAndLogins(Door{Strangers: true, Tell: func(path string) { link = path }})
+	s.o.Policy, s.o.Logins = fixed(Policy{HTTPPolicy: openToThisMachine}), Logins{Tell: func(path string) { link = path }}
 	proxy := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
 	if to := proxy.do("GET", "/ui/topics", "", prefixHeader, "/k").Header().Get("Location"); to != "/k/ui/login?next=%2Fui%2Ftopics" {
 		t.Errorf("a request through a proxy on this machine leads to %q", to)

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/schema/decode"
@@ -42,10 +43,6 @@ type Options struct {
 	// Policy is asked for each request, because listeners can change.
 	Policy func() Policy
 	Logins Logins
-	// Door stands in for Policy and Logins if Policy is nil.
-	//
-	// Deprecated: set Policy and Logins.
-	Door Door
 	// Decodes says whether a viewer may see a record decoded by a schema. Nil allows every schema.
 	Decodes func(ctx context.Context, who Viewer, id decode.ID) bool
 	// Schemas is the schema registry; nil where there is none.
@@ -55,12 +52,9 @@ type Options struct {
 	// Balancer and BalancerControl may be nil.
 	Balancer        Balancer
 	BalancerControl BalancerControl
-	// CompactionHolds asks the brokers. It returns nothing for a viewer who may not describe the cluster, and may be nil.
-	CompactionHolds func(ctx context.Context, who Viewer) []CompactionHold
-	// BucketReplication works like CompactionHolds.
-	BucketReplication func(ctx context.Context, who Viewer) []BucketReplication
-	// Diagnose finds the problems that the overview lists. If it is nil, the overview reports only what the metadata, CompactionHolds and
-	// the buckets show.
+	// BucketReplication asks the brokers. It returns nothing for a viewer who may not describe the cluster, and may be nil.
+	BucketReplication func(ctx context.Context, who Viewer) []peer.RelayReport
+	// Diagnose finds the problems that the overview lists. If it is nil, the overview reports only what the metadata and the buckets show.
 	Diagnose func(ctx context.Context, who Viewer) *diagnosis.Report
 	// GroupHistory returns the events of a group that a viewer may see. It may be nil.
 	GroupHistory func(ctx context.Context, who Viewer, group string) diagnosis.History
@@ -103,9 +97,6 @@ type Site struct {
 
 // New returns the pages, to be served at /ui and below. The path / redirects there.
 func New(o Options) *Site {
-	if o.Policy == nil {
-		o.Policy, o.Logins = policyAndLogins(o.Door)
-	}
 	s := &Site{o: o, searches: make(chan struct{}, mostSearches), viewers: make(chan struct{}, mostViewers), sessions: newSessions(o.Now)}
 	if o.Bucket != nil {
 		s.started = o.Now()

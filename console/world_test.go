@@ -254,7 +254,7 @@ func (w *world) Ask(_ context.Context, _ Viewer, broker int32, req kmsg.Request)
 
 func (w *world) site() *Site {
 	return New(Options{
-		Cluster: w, Version: "test", Door: Door{Open: true}, Now: time.Now,
+		Cluster: w, Version: "test", Policy: fixed(Policy{HTTPPolicy: openToAll}), Now: time.Now,
 		Defaults: func() TopicDefaults { return TopicDefaults{MinInSync: 1, Cleanup: "delete"} },
 	})
 }

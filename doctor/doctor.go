@@ -23,12 +23,12 @@ import (
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/doctor/applications"
 	"github.com/gregor-broker/gregor/doctor/grouplog"
+	"github.com/gregor-broker/gregor/doctor/holds"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/rpc"
@@ -84,7 +84,7 @@ type Broker struct {
 	Balance        func(context.Context) (*balance.Status, error)
 	BucketProblems func(context.Context) map[int32]string
 	RelayProblem   func() string
-	Holds          func(context.Context) []console.CompactionHold
+	Holds          func(context.Context) []holds.Sum
 	Progress       func(context.Context) timeleft.Operations
 }
 

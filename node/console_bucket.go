@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,17 +32,12 @@ func (n *Node) prober() backup.Prober {
 var relayReportCall = rpc.Define[struct{}, peer.RelayReport]("bucketReplication")
 
 // bucketReplication leaves out brokers that do not respond in time, or that run an older release.
-func (n *Node) bucketReplication(ctx context.Context, who console.Viewer) (all []console.BucketReplication) {
+func (n *Node) bucketReplication(ctx context.Context, who console.Viewer) []peer.RelayReport {
 	if !n.describesCluster(who) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	reports, _ := relayReportCall.AskEach(ctx, n.calls, service.RunningBrokers(n.image()))
-	for _, report := range reports {
-		if report.Bytes != nil || report.Problem != "" {
-			all = append(all, console.BucketReplication(report))
-		}
-	}
-	return all
+	return slices.DeleteFunc(reports, func(r peer.RelayReport) bool { return r.Bytes == nil && r.Problem == "" })
 }

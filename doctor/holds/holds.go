@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/service"
@@ -54,22 +53,29 @@ func (s Service) here() map[int32]hold {
 	return byBroker
 }
 
-// askTimeout is how long a page of the console waits for a broker.
+// Sum is a broker for whose replicas the leaders keep tombstones and transaction markers.
+type Sum struct {
+	Broker int32
+	// Partitions counts those replicas, and InISR the ones among them that are in the ISR.
+	Partitions, InISR int
+}
+
+// askTimeout is how long the doctor waits for a broker.
 const askTimeout = 2 * time.Second
 
 // InCluster sums up the holds that the running brokers report. It leaves out brokers that do not respond, or that run an older release.
-func (s Service) InCluster(ctx context.Context) []console.CompactionHold {
+func (s Service) InCluster(ctx context.Context) []Sum {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	responses, _ := holdsCall.AskEach(ctx, s.Calls, service.RunningBrokers(s.Image()))
-	all := map[int32]console.CompactionHold{}
+	all := map[int32]Sum{}
 	for _, response := range responses {
 		for id, h := range response {
 			sum := all[id]
-			all[id] = console.CompactionHold{Broker: id, Partitions: sum.Partitions + h.Partitions, InISR: sum.InISR + h.InISR}
+			all[id] = Sum{Broker: id, Partitions: sum.Partitions + h.Partitions, InISR: sum.InISR + h.InISR}
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b console.CompactionHold) int { return cmp.Compare(a.Broker, b.Broker) })
+	return slices.SortedFunc(maps.Values(all), func(a, b Sum) int { return cmp.Compare(a.Broker, b.Broker) })
 }
 
 // Offer has the metrics.

@@ -140,7 +140,7 @@ var layers = map[string]layer{
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
+	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
@@ -292,7 +292,7 @@ var layers = map[string]layer{
 	"doctor": {
 		ours: []string{
 			"admin/grouplag", "auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
-			"broker/secure", "broker/adminhttp", "doctor/applications", "broker/census", "doctor/grouplog", "metrics", "metadata/service", "replication", "storage", "storage/vfs", "console",
+			"broker/secure", "broker/adminhttp", "doctor/applications", "broker/census", "doctor/grouplog", "metrics", "metadata/service", "replication", "storage", "storage/vfs", "doctor/holds",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
 	},
@@ -308,14 +308,14 @@ var layers = map[string]layer{
 		ours: []string{"auth", "metadata", "broker/adminhttp", "metadata/service", "replication"}, third: []string{zerolog},
 	},
 	"doctor/holds": {
-		ours: []string{"metadata", "metadata/service", "replication", "console"}, third: []string{prometheus},
+		ours: []string{"metadata", "metadata/service", "replication"}, third: []string{prometheus},
 	},
 	"link/forward": {
 		ours:  []string{"broker/handler", "link/source", "metadata", "protocol", "replication", "storage"},
 		third: []string{kerr, "golang.org/x/sync"},
 	},
 	"link/followhttp": {
-		ours:  []string{"auth", "broker/webaccess", "metadata", "link/follow", "broker/adminhttp", "metadata/service", "replication", "console"},
+		ours:  []string{"auth", "broker/webaccess", "metadata", "link/follow", "broker/adminhttp", "metadata/service", "replication"},
 		third: []string{kerr, prometheus},
 	},
 	"node/internal/datadir":  {ours: []string{"config", "metadata", "metadata/etcd", "metadata/retry", "storage", "storage/vfs"}, third: []string{zerolog}},

@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-broker/gregor/console"
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/link/follow"
 )
 
-// LinkStatus implements console.Links.
-func (f Follow) LinkStatus(ctx context.Context, who console.Viewer) (*console.LinkStatus, error) {
+// LinkStatus returns what a user may see of the link, or nil if there is none.
+func (f Follow) LinkStatus(ctx context.Context, who auth.Requester) (*follow.Status, error) {
 	if !f.MayWatch(who) {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
@@ -18,32 +18,11 @@ func (f Follow) LinkStatus(ctx context.Context, who console.Viewer) (*console.Li
 	if status == nil || err != nil {
 		return nil, err
 	}
-	s := statusSeen(*status, f.Seen(who))
-	return &console.LinkStatus{
-		Name: s.Name, Cluster: s.Cluster, Servers: s.Servers, State: s.State, Paused: s.Paused, Groups: s.Groups,
-		Rate: s.Rate, BytesPerSecond: s.BytesPerSecond, LinkLag: console.LinkLag(s.Lag), Switch: s.Switch, Awaited: s.Awaited, Strays: s.Strays,
-		Topics: converted(s.Topics, func(t follow.TopicStatus) console.LinkTopic {
-			return console.LinkTopic{Name: t.Name, LinkLag: console.LinkLag(t.Lag), Gone: t.Gone}
-		}),
-		Parts:     converted(s.Parts, func(p follow.Part) console.LinkPart { return console.LinkPart(p) }),
-		Troubles:  converted(s.Troubles, consoleProblem),
-		Migration: consoleMigration(s.Migration),
-	}, nil
+	return new(statusSeen(*status, f.Seen(who))), nil
 }
 
-func consoleMigration(m *follow.Migration) *console.LinkMigration {
-	if m == nil {
-		return nil
-	}
-	return &console.LinkMigration{
-		Forward: m.Forward, AcceptedRisks: m.AcceptedRisks, TopicsWrittenAtSource: m.TopicsWrittenAtSource, TopicsOnlyHere: m.TopicsOnlyHere,
-		ActiveGroupsAtSource: m.ActiveGroupsAtSource, IdleGroupsAtSource: m.IdleGroupsAtSource, MovedGroups: m.MovedGroups,
-		ForwardedProducers: converted(m.ForwardedProducers, func(p follow.ForwardedProducer) console.LinkProducer { return console.LinkProducer(p) }),
-	}
-}
-
-// Strays implements console.Links.
-func (f Follow) Strays(ctx context.Context, who console.Viewer, link string) ([]console.Stray, []console.LinkTrouble, error) {
+// Strays returns the late writes that a user may read, and the reasons why some may be missing.
+func (f Follow) Strays(ctx context.Context, who auth.Requester, link string) ([]follow.Stray, []follow.Trouble, error) {
 	if !f.MayWatch(who) {
 		return nil, nil, kerr.ClusterAuthorizationFailed
 	}
@@ -51,16 +30,5 @@ func (f Follow) Strays(ctx context.Context, who console.Viewer, link string) ([]
 	if err != nil {
 		return nil, nil, err
 	}
-	records := converted(lateWrites.Records, func(s follow.Stray) console.Stray { return console.Stray(s) })
-	return records, converted(problemsSeen(lateWrites.Troubles, f.Seen(who)), consoleProblem), nil
-}
-
-func consoleProblem(t follow.Trouble) console.LinkTrouble { return console.LinkTrouble(t) }
-
-func converted[A, B any](all []A, convert func(A) B) []B {
-	out := make([]B, len(all))
-	for i, a := range all {
-		out[i] = convert(a)
-	}
-	return out
+	return lateWrites.Records, problemsSeen(lateWrites.Troubles, f.Seen(who)), nil
 }

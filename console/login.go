@@ -31,6 +31,8 @@ type Logins struct {
 	ReadsGroups bool
 	// Mechanisms are the SCRAM mechanisms whose passwords Check and the clients' listeners accept.
 	Mechanisms []string
+	// IsPlainUser reports whether a listener of this broker has a PLAIN password for a name. It may be nil.
+	IsPlainUser func(user string) bool
 	// Stamp changes when a user's password does, which ends the sessions of the old password.
 	Stamp func(user string) string
 	// Operator is the principal of a visitor who uses a link from the log. Tell writes the link there.

@@ -71,6 +71,10 @@ func (v *visit) newUser() (user string, _ []credential, _ error) {
 		return "", nil, errors.New("A password takes the user’s name without “User:”.")
 	}
 	credentials, err := v.credentialsOf(user)
+	if isPlain := v.site.o.Logins.IsPlainUser; err == nil && isPlain != nil && isPlain(user) {
+		err = fmt.Errorf("The user %s exists, with a PLAIN password in the broker’s configuration. A new password would get that user’s permissions. "+
+			"If you mean that, run gregor user create.", user)
+	}
 	if len(credentials) > 0 {
 		err = fmt.Errorf("The user %s exists. To replace the password, click “New password” in the user’s row.", user)
 	}

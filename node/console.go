@@ -34,7 +34,7 @@ func (n *Node) console(o *Options) *console.Site {
 		Diagnose: n.doctor.Load().Diagnose, GroupHistory: n.groupHistory().History, Clients: n.applications.Report, Validation: n.applications.Validation,
 		Logins: console.Logins{
 			Check: n.gate.Login, Mechanisms: n.gate.Mechanisms(), Stamp: n.gate.Stamp, Operator: n.operator(o.Config),
-			TokenIdentity: n.gate.TokenIdentity, ReadsGroups: readsGroups(o.Config),
+			TokenIdentity: n.gate.TokenIdentity, ReadsGroups: readsGroups(o.Config), IsPlainUser: n.security.isPlainUser,
 			Tell: func(path string) {
 				n.log.Info().Str("path", path).Msg("who opens this path of the console within ten minutes is logged in")
 			},

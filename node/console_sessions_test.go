@@ -119,3 +119,16 @@ func TestPasswordChangeOnAnotherNodeEndsAllSessionsOfTheUser(t *testing.T) {
 		})
 	}
 }
+
+func TestNewUserIsNoPlainUser(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		n := c.Standalone("listeners=SASL_PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainEntry)
+		b := newConsoleBrowser(t, c, n)
+		b.post("/ui/login", "user=admin&password=admin-secret", "Log out")
+		b.post("/ui/access/user", "user=alice&password=other&again=other", "The user alice exists")
+		if hasPassword(n, "alice", "other") > 0 {
+			t.Error("the password was set")
+		}
+	})
+}

@@ -169,6 +169,16 @@ func (s *security) nodeLogins() map[string][]string {
 	return logins
 }
 
+func (s *security) isPlainUser(user string) bool {
+	for _, l := range s.listeners {
+		plain, _ := l.Passwords()
+		if _, known := plain[user]; known {
+			return true
+		}
+	}
+	return false
+}
+
 // dialNode reaches another node at the address where it is asked: a controller's own
 // port, or a broker's listener for brokers.
 func (n *Node) dialNode(ctx context.Context, network, address string) (net.Conn, error) {

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,6 +88,7 @@ func TestNodeWithoutAuthorizerServesNoACLs(t *testing.T) {
 				t.Error("the node has registered")
 			}
 			c.Start(id, lineToAdd)
+			c.AwaitLine("the cluster has ACLs, but this node allows all requests")
 		})
 	}
 	for name, id := range map[string]int32{"the active controller": 1, "a broker": 3} {
@@ -123,5 +125,29 @@ func TestControllerWithoutAuthorizerFailsWithoutAQuorum(t *testing.T) {
 	c.Settings = nil
 	if err := c.tryStart("controller", 1); err == nil || !strings.Contains(err.Error(), "authorizer.class.name=") {
 		t.Errorf("the start: %v", err)
+	}
+}
+
+// A separate controller without an authorizer cannot know that its port bypasses the brokers' security.
+func TestBrokerRejectsAnOpenControllerListener(t *testing.T) {
+	t.Parallel()
+	sasl := []string{
+		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+		"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainEntry,
+	}
+	for lineToAdd, settings := range map[string][]string{
+		node.AcceptPlaintext + "=true": {withAuthorizer},
+		"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT": sasl,
+	} {
+		check := func(more ...string) error {
+			broker := []string{"node.id=2", "process.roles=broker", "controller.quorum.voters=1@127.0.0.1:9093", "log.dirs=" + t.TempDir()}
+			return node.Check(t.Context(), node.Options{Config: clustertest.Values(t, slices.Concat(broker, settings, more)...)})
+		}
+		if key, _, _ := strings.Cut(lineToAdd, "="); !strings.Contains(fmt.Sprint(check()), key) {
+			t.Errorf("without %s: %v", key, check())
+		}
+		if err := check(lineToAdd); err != nil {
+			t.Errorf("with %s: %v", lineToAdd, err)
+		}
 	}
 }

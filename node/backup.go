@@ -140,5 +140,5 @@ func dialOrSayWhy(ctx context.Context, o etcd.DialOptions) (metadata.Store, erro
 	case rejection.Load() != nil:
 		return nil, *rejection.Load()
 	}
-	return nil, fmt.Errorf("%w at %v: %w", errNoController, o.Endpoints, err)
+	return nil, fmt.Errorf("%w at %v, or it rejects this node and its log says why: %w", errNoController, o.Endpoints, err)
 }

@@ -55,6 +55,9 @@ func (n *Node) configure(o *Options) error {
 	if len(n.firstACLs) > 0 && n.security.aclLimits.NoAuthorizer {
 		return at(v, "create.acls", errors.New("ACLs have no effect without an authorizer: add authorizer.class.name="+access.StandardAuthorizer))
 	}
+	if err := n.checkControllerListener(v); err != nil {
+		return err
+	}
 	if err := n.secureListeners(v); err != nil {
 		return err
 	}

@@ -122,10 +122,6 @@ func (n *Node) secureQuorum(v *config.Values) error {
 	if q.listener == nil {
 		return nil
 	}
-	if err := nodeauth.CheckListener(v, *q.listener, n.access); err != nil {
-		return err
-	}
-	n.security.aclLimits.AnonymousNodes = q.listener.Protocol == "PLAINTEXT" && nodeauth.ACLsDecidePlaintext(v, n.access)
 	others := slices.Concat(slices.Collect(maps.Values(q.members)), q.contacts, q.dial)
 	others = slices.DeleteFunc(others, func(address string) bool { return address == q.address })
 	l := n.security.listeners[q.listener.Name]
@@ -277,23 +273,6 @@ func (s *security) loadedOrEarlyImage() *metadata.Image {
 		return img
 	}
 	return s.early.Image()
-}
-
-// takeEarlyACLs gets the ACLs of this controller's own database, before the controller serves that database to anybody.
-func (s *security) takeEarlyACLs(kvs []metadata.KV) error {
-	s.early.Add(kvs)
-	return s.aclLimits.Check(s.early.Image())
-}
-
-// watchACLs stops a node whose limits the controller did not know when it changed the ACLs.
-func (n *Node) watchACLs() {
-	var exceeded error
-	if n.controller.Await(n.ctx, func(img *metadata.Image) bool {
-		exceeded = n.security.aclLimits.Check(img)
-		return exceeded != nil
-	}) == nil {
-		n.fail(exceeded)
-	}
 }
 
 // know gives the listeners the metadata.

@@ -41,11 +41,11 @@ func (n *Node) warnOfIneffectiveSecurity(v *config.Values, listeners []config.Li
 			warn(anonymousChanges, "any client that reaches the schema registry may change and delete schemas")
 		}
 		if v.IsSet("super.users") {
-			warn("super.users", "only decides who may run gregor follow, tier and topic undelete from another machine: all other requests are allowed, as authorizer.class.name is not set")
+			warn("super.users", "only decides who may run gregor follow, tier and topic undelete from another machine: all other requests are allowed, as authorizer.class.name has no value")
 		}
 		for _, key := range []string{"allow.everyone.if.no.acl.found", "create.acls"} {
 			if v.IsSet(key) {
-				warn(key, "has no effect: all requests are allowed, as authorizer.class.name is not set")
+				warn(key, "has no effect: all requests are allowed, as authorizer.class.name has no value")
 			}
 		}
 		return

@@ -19,7 +19,7 @@ func TestWarnOfOpenDoors(t *testing.T) {
 		want  string
 	}{
 		"nothing":                 {nil, ""},
-		"list without authorizer": {[]string{"super.users=User:a"}, "authorizer.class.name is not set"},
+		"list without authorizer": {[]string{"super.users=User:a"}, "authorizer.class.name has no value"},
 		"key store without TLS":   {[]string{"ssl.keystore.location=x"}, "no listener speaks TLS"},
 		"key store for controllers": {[]string{
 			"ssl.keystore.location=x", "process.roles=broker", "node.id=2", "controller.quorum.voters=1@localhost:9093",

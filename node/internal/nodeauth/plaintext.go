@@ -1,6 +1,7 @@
 package nodeauth
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,31 +18,35 @@ const AcceptPlaintext = "controller.listener.accept.plaintext"
 const protocolMap = "listener.security.protocol.map"
 
 // CheckListener rejects a controller listener that would be open although the operator has secured the node. On a listener with
-// PLAINTEXT, nodes are User:ANONYMOUS like every stranger, so an authorizer can only admit both or neither. The authorizer may be nil.
-func CheckListener(v *config.Values, controller config.Listener, authorizer *access.Authorizer) error {
-	if controller.Protocol != "PLAINTEXT" {
+// PLAINTEXT, nodes are User:ANONYMOUS like all other clients, so an authorizer can only admit both or neither. A broker checks the
+// listener that it connects to, because a separate controller's own settings may show nothing of the cluster's security.
+// The authorizer may be nil.
+func CheckListener(v *config.Values, name string, authorizer *access.Authorizer) error {
+	protocols, _ := v.SecurityProtocols() // v is valid
+	if cmp.Or(protocols[name], "PLAINTEXT") != "PLAINTEXT" {
 		return nil
 	}
 	reject := func(key, format string, args ...any) error {
 		return &config.LineError{Origin: v.Origin(key), Key: key, Err: fmt.Errorf(format, args...)}
 	}
-	all, _ := v.Listeners() // v is valid
+	all, _ := v.Listeners()
 	secured := slices.IndexFunc(all, func(l config.Listener) bool { return l.Protocol != "PLAINTEXT" })
-	if secured >= 0 && !v.IsSet(protocolMap) && controller.Name != controller.Protocol {
+	if secured >= 0 && !v.IsSet(protocolMap) && name != "PLAINTEXT" {
 		var others []string
 		for _, l := range all {
-			if l.Name != controller.Name {
+			if l.Name != name {
 				others = append(others, l.Name+":"+l.Protocol)
 			}
 		}
 		return reject("listeners", "no security protocol is defined for the controller listener %[1]s, although the listener %[2]s is secured: "+
-			"add %[3]s=%[4]s,%[1]s:%[5]s, or write %[1]s:PLAINTEXT there if only the nodes can reach that port",
-			controller.Name, all[secured].Name, protocolMap, strings.Join(others, ","), all[secured].Protocol)
+			"for a new cluster, add %[3]s=%[4]s,%[1]s:%[5]s; for a running cluster, write %[1]s:PLAINTEXT there, "+
+			"and then secure that listener as docs/secure-running-cluster.md describes",
+			name, all[secured].Name, protocolMap, strings.Join(others, ","), all[secured].Protocol)
 	}
 	if ACLsDecidePlaintext(v, authorizer) && !v.Bool("allow.everyone.if.no.acl.found") {
 		return reject("authorizer.class.name", "the controller listener %s has PLAINTEXT, so any client that reaches its port could bypass the ACLs: "+
 			"secure that listener as docs/secure-running-cluster.md describes, or add %s=true if only the nodes can reach the port",
-			controller.Name, AcceptPlaintext)
+			name, AcceptPlaintext)
 	}
 	return nil
 }

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/node/internal/nodeauth"
+)
+
+// checkControllerListener rejects a controller listener that would bypass this node's security, and notes whether it depends on the ACLs.
+func (n *Node) checkControllerListener(v *config.Values) error {
+	own := n.quorum.listener
+	if own == nil {
+		if names := v.List("controller.listener.names"); len(n.quorum.dial) > 0 && len(names) > 0 {
+			return nodeauth.CheckListener(v, strings.ToUpper(names[0]), n.access)
+		}
+		return nil
+	}
+	if err := nodeauth.CheckListener(v, own.Name, n.access); err != nil {
+		return err
+	}
+	if own.Protocol == "PLAINTEXT" && nodeauth.ACLsDecidePlaintext(v, n.access) {
+		n.security.aclLimits.AnonymousNodes = true
+		n.log.Warn().Msg("any client that reaches the controllers' port can change the cluster while no ACL names the cluster resource, and such an ACL " +
+			"locks out the other nodes and gregor metadata backup. Secure the controller listener, and until then add " + nodeauth.AcceptPlaintext + "=true")
+	}
+	return nil
+}
+
+// takeEarlyACLs gets the ACLs of this controller's own database, before the controller serves that database to any client.
+func (s *security) takeEarlyACLs(kvs []metadata.KV) error {
+	s.early.Add(kvs)
+	if err := s.aclLimits.Check(s.early.Image()); err != nil {
+		return fmt.Errorf("%w (these are the ACLs on this node's disk; if they have changed since, one start with that line brings them up to date)", err)
+	}
+	return nil
+}
+
+// watchACLs stops a node whose limits the controller did not know when it changed the ACLs.
+func (n *Node) watchACLs() {
+	if n.access == nil && n.image().ACLs().Len() > 0 {
+		n.log.Warn().Msg("the cluster has ACLs, but this node allows all requests, because authorizer.class.name is empty")
+	}
+	var exceeded error
+	if n.controller.Await(n.ctx, func(img *metadata.Image) bool {
+		exceeded = n.security.aclLimits.Check(img)
+		return exceeded != nil
+	}) == nil {
+		n.fail(exceeded)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // LoginEntry is the value of sasl.jaas.config: which module it names, and the
@@ -93,8 +95,10 @@ type jaasScanner struct{ rest string }
 
 // skip passes spaces and comments.
 func (s *jaasScanner) skip() error {
+	const spaces = " \t\r\n\f\v"
 	for {
-		s.rest = strings.TrimLeft(s.rest, " \t\r\n\f\v\ufeff")
+		// A shell leaves the mark in an entry that it takes from a file, and such an entry may be stored.
+		s.rest = strings.TrimLeft(text.TrimMark(strings.TrimLeft(s.rest, spaces)), spaces)
 		switch {
 		case strings.HasPrefix(s.rest, "/*"):
 			_, after, ok := strings.Cut(s.rest[2:], "*/")

@@ -6,7 +6,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/spelling"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
@@ -357,7 +357,7 @@ func (b *builder) unknown(s Source, o Origin, name string) {
 // nearest is the known key that was meant, "" where none is near. The shorter the
 // name, the fewer letters may be wrong.
 func nearest(name string) string {
-	plain, prefix := spelling.Plain(name), ""
+	plain, prefix := text.PlainName(name), ""
 	if parts := strings.SplitN(plain, ".", 4); len(parts) == 4 && strings.HasPrefix(plain, "listener.name.") {
 		prefix, plain = strings.Join(parts[:3], ".")+".", parts[3]
 	}
@@ -366,7 +366,7 @@ func nearest(name string) string {
 		if lowest := strings.ReplaceAll(brokerKeys[i].Name, ".max.", ".min."); lowest == plain && lowest != brokerKeys[i].Name {
 			continue // nobody confuses these by a slip; consumers have such a key
 		}
-		if d := spelling.Distance(plain, brokerKeys[i].Name, dist); d < dist {
+		if d := text.Distance(plain, brokerKeys[i].Name, dist); d < dist {
 			best, dist = brokerKeys[i].Name, d
 		}
 	}

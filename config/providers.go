@@ -3,12 +3,12 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // Providers replaces placeholders like ${file:/run/secrets.properties:password} as Kafka's
@@ -29,9 +29,6 @@ const (
 	envProvider       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 	fileProvider      = "org.apache.kafka.common.config.provider.FileConfigProvider"
 	directoryProvider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
-
-	// maxProvidedBytes bounds a file that becomes a value.
-	maxProvidedBytes = 4 << 20
 )
 
 // placeholder is ${provider:key} or ${provider:path:key}.
@@ -176,19 +173,8 @@ func fileIn(dir, name string) (string, error) {
 	if name != filepath.Base(name) {
 		return "", errors.New("the key has to be the name of a file in the directory")
 	}
-	f, err := os.Open(filepath.Join(dir, name))
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxProvidedBytes+1))
-	switch {
-	case len(data) > maxProvidedBytes:
-		return "", fmt.Errorf("the file has more than %d bytes", maxProvidedBytes)
-	case slices.Contains(data, 0):
-		return "", errors.New("the file is UTF-16 or no text: save it as UTF-8")
-	}
-	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), " \t\r\n"), err
+	content, err := textfile.Secret(filepath.Join(dir, name))
+	return strings.TrimRight(content, " \t\r\n"), err
 }
 
 // checkPlaceholders refuses values in which the placeholder of a provider is left. Where providers

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/aclcheck"
-	"github.com/gregor-broker/gregor/admin/notation"
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -188,7 +188,7 @@ func setQuota(v *visit) (string, error) {
 	op, next := kmsg.AlterClientQuotasRequestEntryOp{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
 	if !op.Remove {
 		next = "/ui/access?done=quota-set"
-		if op.Value, err = strconv.ParseFloat(notation.PlainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
+		if op.Value, err = strconv.ParseFloat(text.PlainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
 			return "", fmt.Errorf("“%s” is no number above 0.", v.trimmed("value"))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/notation"
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
@@ -92,13 +92,13 @@ func newTopicForm(v *visit) (*view, error) {
 }
 
 // amount reads a number that may be left out; then it is -1, the broker's default.
-func amount(text, what string) (int32, error) {
-	if text = strings.TrimSpace(text); text == "" {
+func amount(typed, what string) (int32, error) {
+	if typed = strings.TrimSpace(typed); typed == "" {
 		return -1, nil
 	}
-	n, err := notation.ParseNumber(text, 32)
+	n, err := text.ParseNumber(typed, 32)
 	if err != nil || n < 1 {
-		return 0, &failure{http.StatusBadRequest, "“" + text + "” is no number of " + what + "."}
+		return 0, &failure{http.StatusBadRequest, "“" + typed + "” is no number of " + what + "."}
 	}
 	return int32(n), nil
 }
@@ -125,7 +125,7 @@ func createTopic(v *visit) (string, error) {
 		}
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name = strings.TrimSpace(key)
-		c.Value = new(notation.PlainValue(c.Name, value))
+		c.Value = new(text.PlainValue(c.Name, value))
 		t.Configs = append(t.Configs, c)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -228,7 +228,7 @@ func setSetting(v *visit) (string, error) {
 	key := v.FormValue("key")
 	var value *string
 	if v.FormValue("reset") == "" {
-		value = new(notation.PlainValue(key, v.FormValue("value")))
+		value = new(text.PlainValue(key, v.FormValue("value")))
 	}
 	return topicURL(name, "/settings?done=set"), v.alterSetting(topicResource, name, key, value)
 }

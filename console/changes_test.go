@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/notation"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -167,24 +165,6 @@ func TestFinalStepsAsk(t *testing.T) {
 	_, s := newChangeable(t)
 	shows(t, s, "/ui/group?id=billing", `/ui/group/delete" data-confirm=`)
 	shows(t, s, "/ui/topics/orders/partitions", `/partitions" data-confirm=`)
-}
-
-func TestPlainValue(t *testing.T) {
-	for key, values := range map[string]map[string]string{
-		"retention.ms": {
-			"7 days": "604800000", "1d12h": "129600000", "5 min": "300000", "1,000": "1000", "−1": "-1", "0": "0",
-			"30 mins": "1800000", "1 hour 1 minute": "3660000", "30 ms": "30", "30 min s": "", "30 m s": "",
-			"1,5": "", "0,500": "", "1M": "", "1 month": "", "1 5h": "", "1us": "", "-1h": "", "1 GB": "",
-		},
-		"retention.bytes": {"1.5 GB": "1500000000", "1MiB": "1048576", "1m": "", "0.5 B": "", "99999 PB": ""},
-		"some.list":       {"1,100": "", "1d": ""},
-	} {
-		for text, want := range values {
-			if got := notation.PlainValue(key, text); got != cmp.Or(want, text) {
-				t.Errorf("%s=%s becomes %s", key, text, got)
-			}
-		}
-	}
 }
 
 func TestFormsReportInputThatMissesItsTarget(t *testing.T) {

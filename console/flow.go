@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/textwrap"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The picture of the data flow has up to five columns: its subject, and two steps to each side. Records move from left to right. A box
@@ -151,7 +151,7 @@ func (f *flow) addBox(n flowNode) *flowBox {
 	} else {
 		b.link, b.Title = link{n.application.Name, clientURL(n.application)}, "Application "+n.application.Name+" of "+n.application.User
 	}
-	b.Text = textwrap.Abbreviate(b.Text, boxCharacters)
+	b.Text = text.Abbreviate(b.Text, boxCharacters)
 	f.Boxes = append(f.Boxes, b)
 	return b
 }

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"html"
 	"html/template"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -212,15 +210,4 @@ func indentSteps(text string) (steps int64) {
 		}
 	}
 	return steps
-}
-
-var (
-	inlineTags = regexp.MustCompile(`</?(a|b|i|em|code)( [^>]*)?>`)
-	blockTags  = regexp.MustCompile(`</?(p|br|ul|ol|li|pre)/?>`)
-)
-
-// withoutTags makes plain text of a setting's documentation, which Kafka writes in HTML.
-func withoutTags(doc string) string {
-	doc = blockTags.ReplaceAllString(inlineTags.ReplaceAllString(doc, ""), " ")
-	return html.UnescapeString(strings.Join(strings.Fields(doc), " "))
 }

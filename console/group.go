@@ -119,7 +119,7 @@ func (v *visit) describeClassic(g *groupRow) (described, error) {
 	g.Protocol = of.ProtocolType
 	d := described{State: of.State, Assignor: of.Protocol}
 	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID)}
+		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID)}
 		var wants kmsg.ConsumerMemberMetadata
 		if of.ProtocolType == "consumer" && wants.ReadFrom(m.ProtocolMetadata) == nil {
 			one.Subscribed = wants.Topics
@@ -144,7 +144,7 @@ func (m *member) add(topic string, ids []int32) {
 // host is an address without the slash that Java's has.
 func host(s string) string { return strings.TrimPrefix(s, "/") }
 
-func text(s *string) string {
+func orEmpty(s *string) string {
 	if s == nil {
 		return ""
 	}
@@ -164,7 +164,7 @@ func (v *visit) describeConsumer(g *groupRow) (described, error) {
 	}
 	d := described{State: of.State, Assignor: of.AssignorName}
 	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID), Rack: text(m.RackID), Epoch: m.MemberEpoch}
+		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
 		one.Subscribed = m.SubscribedTopics
 		for _, t := range m.Assignment.TopicPartitions {
 			one.add(t.Topic, t.Partitions)
@@ -187,7 +187,7 @@ func (v *visit) describeShare(g *groupRow) (described, error) {
 	}
 	d := described{State: of.GroupState, Assignor: of.Assignor}
 	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Rack: text(m.RackID), Epoch: m.MemberEpoch}
+		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
 		for _, t := range m.Assignment.TopicPartitions {
 			one.add(t.Topic, t.Partitions)
 		}
@@ -209,7 +209,7 @@ func (v *visit) describeStreams(g *groupRow) (described, error) {
 	}
 	d := described{State: of.State}
 	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: text(m.InstanceID), Rack: text(m.RackID), Epoch: m.MemberEpoch}
+		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
 		for topic, partitions := range grouplag.TaskInputs(of.Topology, m.Assignment.ActiveTasks) {
 			one.add(topic, partitions)
 		}

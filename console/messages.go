@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/admin/notation"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -226,7 +226,7 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 		past = 1 // A scan backwards reads what lies before its place.
 	}
 	found := map[partition]int64{}
-	offset, err := notation.ParseNumber(from, 64)
+	offset, err := text.ParseNumber(from, 64)
 	if err == nil && offset < leastTimestamp {
 		for _, p := range all {
 			found[p] = offset + past
@@ -287,18 +287,18 @@ func inZone(now time.Time, name string) (time.Time, error) {
 }
 
 // parseTime reads a time as people write it, in the zone of now: also one of today, or how long ago.
-func parseTime(text string, now time.Time) (time.Time, error) {
-	text = strings.TrimSpace(text)
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
+func parseTime(typed string, now time.Time) (time.Time, error) {
+	typed = strings.TrimSpace(typed)
+	if ms, err := strconv.ParseInt(typed, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-	if d, ok := notation.ParseDuration(strings.TrimPrefix(text, "-")); ok {
+	if d, ok := text.ParseDuration(strings.TrimPrefix(typed, "-")); ok {
 		return now.Add(-d), nil
 	}
-	if t, ok := parseDate(text, now.Location()); ok {
+	if t, ok := parseDate(typed, now.Location()); ok {
 		return t, nil
 	}
-	if t, ok := parseTimeOfDay(text); ok {
+	if t, ok := parseTimeOfDay(typed); ok {
 		return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location()), nil
 	}
 	return time.Time{}, errQuery

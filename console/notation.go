@@ -10,31 +10,31 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/admin/notation"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Readable is a large duration or size with a unit, and otherwise empty.
-func (s setting) Readable() (text string) {
+func (s setting) Readable() (readable string) {
 	n, err := strconv.ParseInt(s.Value, 10, 64)
 	switch {
 	case err != nil || n < 1000 || n == math.MaxInt64:
-	case notation.IsDuration(s.Name) && n <= math.MaxInt64/int64(time.Millisecond):
-		text = ago(time.Duration(n) * time.Millisecond)
-	case notation.IsSize(s.Name):
-		text = byteSize(n)
+	case text.IsDuration(s.Name) && n <= math.MaxInt64/int64(time.Millisecond):
+		readable = ago(time.Duration(n) * time.Millisecond)
+	case text.IsSize(s.Name):
+		readable = byteSize(n)
 	}
-	if text != "" && notation.PlainValue(s.Name, text) != s.Value {
-		return "about " + text
+	if readable != "" && text.PlainValue(s.Name, readable) != s.Value {
+		return "about " + readable
 	}
-	return text
+	return readable
 }
 
 // Examples shows the units that a setting's value may have.
 func (s setting) Examples() string {
 	switch {
-	case notation.IsDuration(s.Name):
+	case text.IsDuration(s.Name):
 		return "Milliseconds, or a duration such as 7 days, 12h or 30 min."
-	case notation.IsSize(s.Name):
+	case text.IsSize(s.Name):
 		return "Bytes, or a size such as 500 MB or 1 GiB."
 	}
 	return ""

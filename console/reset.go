@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/notation"
 	"github.com/gregor-broker/gregor/admin/offsetreset"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -170,7 +170,7 @@ var resetKinds = map[string]offsetreset.Kind{
 
 func (f resetForm) target(now time.Time) (offsetreset.Target, error) {
 	kind, ok := resetKinds[f.To]
-	n, numberErr := notation.ParseNumber(f.Value, 64)
+	n, numberErr := text.ParseNumber(f.Value, 64)
 	now, zoneErr := inZone(now, f.Zone)
 	at, timeErr := parseTime(f.Value, now)
 	var err error

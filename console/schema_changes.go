@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -37,7 +38,7 @@ type schemaDraft struct {
 
 func (v *visit) schemaDraft() *schemaDraft {
 	return &schemaDraft{
-		Subject: v.trimmed("subject"), Kind: cmp.Or(v.FormValue("kind"), registry.Avro), Text: strings.TrimPrefix(v.typed("schema"), "\ufeff"),
+		Subject: v.trimmed("subject"), Kind: cmp.Or(v.FormValue("kind"), registry.Avro), Text: text.TrimMark(v.typed("schema")),
 		References: v.typed("references"), Kinds: []string{registry.Avro, registry.Protobuf, registry.JSON},
 	}
 }

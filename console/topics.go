@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -242,7 +243,7 @@ func (v *visit) settings(broker int32, kind kmsg.ConfigResourceType, name string
 				s.Value = *c.Value
 			}
 			if c.Documentation != nil {
-				s.Doc = withoutTags(*c.Documentation)
+				s.Doc = strings.Join(text.Paragraphs(*c.Documentation), " ")
 			}
 			out = append(out, s)
 		}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -99,7 +100,7 @@ func (p *recordPart) bytes(withoutRules bool) ([]byte, error) {
 	case p.HasRules() && !withoutRules:
 		return nil, fmt.Errorf("The schema of the %s has rules, which the console does not run.", p.Field)
 	}
-	payload, err := p.encoder.Payload([]byte(strings.TrimPrefix(p.Text, "\ufeff")), p.Message)
+	payload, err := p.encoder.Payload([]byte(text.TrimMark(p.Text)), p.Message)
 	if err != nil {
 		return nil, fmt.Errorf("The %s does not fit version %d of %s: %w", p.Field, p.Schema.Version, p.Schema.Subject, err)
 	}

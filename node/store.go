@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -9,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/firststart"
+	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/etcd"
@@ -185,12 +184,12 @@ func etcdTLS(v *config.Values) (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: v.String("metadata.etcd.tls.server.name")}
 	if ca != "" {
-		pem, err := os.ReadFile(ca)
+		pem, err := textfile.Bytes(ca)
 		if err != nil {
 			return nil, at(v, "metadata.etcd.tls.ca.file", err)
 		}
 		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(bytes.TrimPrefix(pem, []byte("\ufeff"))) {
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, at(v, "metadata.etcd.tls.ca.file", fmt.Errorf("%s holds no certificate", ca))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/gregor-broker/gregor/internal/timetext"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Next returns the next record, and io.EOF after the last record. The record shares no memory with the Reader.
@@ -153,10 +153,10 @@ func (r *Reader) time() (time.Time, error) {
 		return time.Time{}, err
 	}
 	if value.Kind() == '"' {
-		text := string(value[1 : len(value)-1])
-		t, err := time.Parse(time.RFC3339, text)
+		written := string(value[1 : len(value)-1])
+		t, err := time.Parse(time.RFC3339, written)
 		if err != nil {
-			t, err = time.Parse(time.RFC3339, timetext.Normalize(text))
+			t, err = time.Parse(time.RFC3339, text.NormalizeTime(written))
 		}
 		if err == nil {
 			return t, nil

@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/internal/tokensource"
 )
 
@@ -54,8 +54,7 @@ func TokenProperties(props map[string]string) (map[string]string, error) {
 // endpointCA reads librdkafka's file, or else the trust store among the options of the login entry.
 func endpointCA(path string, entry *auth.LoginEntry) (string, error) {
 	if path != "" && path != "probe" { // "probe" asks for the system's CAs
-		text, err := os.ReadFile(path)
-		return string(text), err
+		return textfile.Read(path)
 	}
 	stores, err := StoresAsText(entry.Options)
 	return stores["ssl.truststore.certificates"], err

@@ -1,7 +1,6 @@
 package secure
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // signatures are the algorithms of signed tokens. "none" is not among them, nor are
@@ -201,7 +201,7 @@ func (s *keySet) fetch(ctx context.Context) error {
 // read (RFC 7517, section 5).
 func parseKeySet(data []byte, log zerolog.Logger) (keys []jose.JSONWebKey, _ error) {
 	var set struct{ Keys []map[string]any }
-	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), &set); err != nil {
+	if err := json.Unmarshal(text.Convert(data), &set); err != nil {
 		return nil, fmt.Errorf("no key set: %w", err)
 	}
 	for _, fields := range set.Keys {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The types of stores that are read.
@@ -38,7 +40,7 @@ func readKeyStore(kind string, data []byte, storePassword, keyPassword string) (
 	switch storeType(kind, data) {
 	case typePEM:
 		entries = make([]keyEntry, 1)
-		entries[0].key, entries[0].certs, err = readPEM(string(data), keyPassword)
+		entries[0].key, entries[0].certs, err = readPEM(string(text.Convert(data)), keyPassword)
 	case typeJKS:
 		entries, err = readJKSKeys(data, storePassword, keyPassword)
 	case typePKCS12:
@@ -124,7 +126,7 @@ func readTrustStore(kind string, data []byte, password string) ([]*x509.Certific
 	var err error
 	switch storeType(kind, data) {
 	case typePEM:
-		certs, err = pemCertificates(pemBlocks(string(data)))
+		certs, err = pemCertificates(pemBlocks(string(text.Convert(data))))
 	case typeJKS:
 		certs, err = readJKSTrusted(data, password)
 	case typePKCS12:
@@ -149,7 +151,6 @@ type block struct {
 var pemText = regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END [A-Z0-9 ]+-----`)
 
 func pemBlocks(text string) (blocks []block) {
-	text = strings.ReplaceAll(text, "\x00", "") // PowerShell saves text as UTF-16
 	for _, m := range pemText.FindAllStringSubmatch(text, -1) {
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(m[2]), ""))
 		blocks = append(blocks, block{m[1], der, err})

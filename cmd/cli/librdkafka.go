@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"os"
 	"strings"
 
 	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // fromLibrdkafka returns properties in which librdkafka's keys for TLS and SASL are replaced by those of the Java client, so
@@ -35,11 +35,11 @@ func fromLibrdkafka(original Properties) (Properties, error) {
 		if path == "" || path == "probe" || props[pem.text] != "" || props[pem.store+".location"] != "" { // "probe" asks for the system's CAs
 			continue
 		}
-		text, err := os.ReadFile(path)
+		content, err := textfile.Read(path)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", pem.file, err)
 		}
-		props[pem.store+".type"], props[pem.text] = "PEM", string(text)
+		props[pem.store+".type"], props[pem.text] = "PEM", content
 	}
 	return props, nil
 }

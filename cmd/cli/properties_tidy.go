@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/spelling"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // knownKeys are the client properties with which other keys are compared. ssl.crl.location has no effect, but is no misspelling either.
@@ -48,10 +48,10 @@ func isPassword(key string) bool {
 // similarKey returns the known key that differs by at most two letters, or "". Applications' files have many keys that the commands do not
 // read, and those keys deserve no warning.
 func similarKey(key string) (meant string) {
-	plain := spelling.Plain(key)
+	plain := text.PlainName(key)
 	least := min(2, len(plain)/3) + 1
 	for _, known := range knownKeys {
-		if distance := spelling.Distance(plain, known, least); distance < least {
+		if distance := text.Distance(plain, known, least); distance < least {
 			meant, least = known, distance
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 var clientAuthVariable = regexp.MustCompile(`^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$`)
@@ -73,7 +74,7 @@ func bitnamiTLS(environ []string, others []config.Source) (config.Source, error)
 	default:
 		for _, part := range [][2]string{{"ssl.keystore.key", "keystore.key"}, {"ssl.keystore.certificate.chain", "keystore.pem"}} {
 			if file := mounted(part[1]); file != "" {
-				text, err := readText(file)
+				text, err := textfile.Read(file)
 				if err != nil {
 					return src, fmt.Errorf("KAFKA_TLS_TYPE=PEM: %w", err)
 				}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -137,13 +138,13 @@ func printSettings(out io.Writer, rows []settingRow, docs bool) error {
 			if i > 0 {
 				fmt.Fprintln(w)
 			}
-			for _, line := range plainText(r.Doc) {
+			for _, line := range descriptionLines(r.Doc) {
 				fmt.Fprintln(w, strings.TrimSpace("# "+line))
 			}
 		}
 		value := ""
 		if r.Value != nil {
-			value = escapeValue(*r.Value)
+			value = text.EscapeValue(*r.Value)
 		}
 		if r.Default {
 			fmt.Fprintf(w, "#%s=%s\n", r.Key, value)
@@ -160,4 +161,13 @@ func printSettings(out io.Writer, rows []settingRow, docs bool) error {
 		fmt.Fprintf(w, "# %s\n%s%s=%s\n", note, comment, r.Key, value)
 	}
 	return w.Flush()
+}
+
+// descriptionLines fits a key's description into a terminal.
+func descriptionLines(description string) (lines []string) {
+	const width = 98
+	for _, paragraph := range text.Paragraphs(description) {
+		lines = append(lines, text.Wrap(paragraph, width)...)
+	}
+	return lines
 }

@@ -185,7 +185,7 @@ func TestConfigDocHasTopicAndGroupSettings(t *testing.T) {
 	if !strings.Contains(out, "change the default: log.retention.ms, log.retention.minutes") {
 		t.Error("retention.ms does not name its broker settings")
 	}
-	if kafkas := config.BrokerKey("group.consumer.assignors").Doc; strings.Contains(out, plainText(kafkas)[0]) {
+	if kafkas := config.BrokerKey("group.consumer.assignors").Doc; strings.Contains(out, descriptionLines(kafkas)[0]) {
 		t.Error("group.consumer.assignors has Kafka's description, which offers custom classes")
 	}
 }

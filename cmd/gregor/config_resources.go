@@ -54,7 +54,7 @@ func printResourceKeys(out io.Writer) error {
 		fmt.Fprintf(w, "### gregor kafka-configs --bootstrap-server HOST:PORT --entity-type %s --entity-name NAME --alter --add-config KEY=VALUE\n", kind.entityType)
 		for _, k := range kind.keys {
 			fmt.Fprintf(w, "\n# %s\n", k.Name)
-			for _, line := range plainText(k.Description()) {
+			for _, line := range descriptionLines(k.Description()) {
 				fmt.Fprintln(w, "#  ", line)
 			}
 			if k.Default != "" {

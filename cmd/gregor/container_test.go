@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // onlyOnAFreePort is the environment of a broker that is in no other test's way.
@@ -70,7 +72,7 @@ func TestDataGoesToTheVolumeThatLasts(t *testing.T) {
 			t.Errorf("%s, want %s, with\n%s", got, want, mounts)
 		}
 	}
-	script, err := readText("../../release/image/folders.sh")
+	script, err := textfile.Read("../../release/image/folders.sh")
 	for _, v := range usualVolumes {
 		if !strings.Contains(script, " "+v.logDir[1:]) {
 			t.Errorf("the images have no %s: %v", v.logDir, err)
@@ -141,7 +143,7 @@ func TestKafkaServerStartAsDaemon(t *testing.T) {
 	logs := func(message string) {
 		t.Helper()
 		for text, began := "", time.Now(); !strings.Contains(text, message); time.Sleep(10 * time.Millisecond) {
-			if text, _ = readText(filepath.Join(dir, "kafkaServer.out")); time.Since(began) > time.Minute {
+			if text, _ = textfile.Read(filepath.Join(dir, "kafkaServer.out")); time.Since(began) > time.Minute {
 				t.Fatalf("no %s in\n%s", message, text)
 			}
 		}

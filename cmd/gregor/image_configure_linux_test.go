@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {
@@ -63,7 +64,7 @@ func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {
 // configureAndCheck runs the image's configure script and the checks of the start. It returns the file that the broker would use.
 func configureAndCheck(t *testing.T, dir, added, mounted string, singleMount bool) (string, error) {
 	t.Helper()
-	script, err := readText("../../release/image/root/etc/confluent/docker/configure")
+	script, err := textfile.Read("../../release/image/root/etc/confluent/docker/configure")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,5 +90,5 @@ func configureAndCheck(t *testing.T, dir, added, mounted string, singleMount boo
 	if left := savedConfigs(target); len(left) > 0 {
 		t.Errorf("not archived: %v", left)
 	}
-	return readText(target)
+	return textfile.Read(target)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 const (
@@ -109,7 +110,7 @@ func withFileVariables(environ []string) ([]string, error) {
 		if row := imageInputOf(name); row == nil || !row.fromFile {
 			continue
 		}
-		text, err := readText(file)
+		text, err := textfile.Secret(file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", variableSource(variable), err)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/cmd/migrate"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
+	"github.com/gregor-broker/gregor/internal/text"
+	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -107,23 +109,23 @@ func reportKeys(out io.Writer, warnings []config.Warning) {
 // newTarget is the configuration of Kafka with the new directories behind it: of two lines for a key the later one counts.
 func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
 	t := migrate.Target{Mode: filemode.PrivateFile}
-	var text string
+	var original string
 	if a.file != "" {
 		info, err := os.Stat(a.file)
 		if err != nil {
 			return t, err
 		}
 		t.Mode = filemode.OfCopy(info.Mode())
-		if text, err = readText(a.file); err != nil {
+		if original, err = textfile.Read(a.file); err != nil {
 			return t, err
 		}
 	}
 	var b bytes.Buffer
-	b.WriteString(text)
+	b.WriteString(original)
 	b.WriteString("\n\n# Written by gregor import. These take the place of what is above.\n")
 	var overrides []string
 	line := func(key, value string) {
-		fmt.Fprintf(&b, "%s=%s\n", key, transfer.EscapeProperty(value))
+		fmt.Fprintf(&b, "%s=%s\n", key, text.EscapeValue(value))
 		overrides = append(overrides, key+"="+value)
 	}
 	for _, o := range a.overrides {
@@ -141,14 +143,11 @@ func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
 		line("metadata.log.dir", dir)
 	}
 	t.File, t.Text = filepath.Join(logs[0], "server.properties"), b.Bytes()
-	props, err := parseProperties(t.Text)
+	src, err := parseSource(cmp.Or(a.file, t.File), t.Text) // the user's lines come first, and keep their numbers
 	if err != nil {
 		return t, err
 	}
-	src := config.Source{Name: t.File}
-	for _, p := range props {
-		src.Lines = append(src.Lines, config.Line{Key: p.key, Value: p.value, Line: p.line})
-	}
+	src.Name = t.File
 	// The environment counts as it will at the start, but not what it says of the directories.
 	t.Config, _, err = buildConfig([]config.Source{src}, overrides, os.Environ())
 	return t, err

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // loginOption is how the JVM is told of a JAAS file.
@@ -121,7 +123,7 @@ func hasLoginKeys(v *config.Values, listener string) bool {
 }
 
 func readLogins(path string) (map[string][]string, error) {
-	text, err := readText(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("the JAAS file of KAFKA_OPTS: %w", err)
 	}
@@ -205,8 +207,9 @@ func joinEntry(words []string) string {
 
 // loginWords splits a JAAS file into its words. What is quoted keeps its quotes, comments are
 // left out.
-func loginWords(text string) ([]string, error) {
+func loginWords(file string) ([]string, error) {
 	var words []string
+	text := file
 	for {
 		text = strings.TrimLeft(text, " \t\r\n\f")
 		n := 0
@@ -241,6 +244,9 @@ func loginWords(text string) ([]string, error) {
 			if n = strings.IndexAny(text, " \t\r\n\f{};=\""); n < 0 {
 				n = len(text)
 			}
+		}
+		if !utf8.ValidString(text[:n]) { // comments may have any encoding
+			return nil, fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", 1+strings.Count(file[:len(file)-len(text)], "\n"))
 		}
 		words = append(words, text[:n])
 		text = text[n:]

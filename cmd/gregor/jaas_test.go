@@ -124,6 +124,15 @@ func asUTF16(text string) string {
 	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
+func TestOnlyCommentsOfLoginsMayHaveAnotherEncoding(t *testing.T) {
+	if got, err := parseLogins("// ge\xe4ndert\nS { m required p=\"ä\"; };"); err != nil || got["S"][0] != `m required p="ä";` {
+		t.Errorf("%q, %v", got, err)
+	}
+	if got, err := parseLogins("S {\n m required p=\"\xe4\"; };"); err == nil || !strings.Contains(err.Error(), "line 2 is not UTF-8") {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func TestPasswordsArriveAsMeant(t *testing.T) {
 	for _, saved := range []string{"\ufeffsecret\r\n", asUTF16("secret\r\n")} {
 		if got, err := secretProperties("", []string{"KAFKA_SSL_KEY_CREDENTIALS=" + write(t, "creds", saved)}); err != nil || got[0].value != "secret" {

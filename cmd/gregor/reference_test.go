@@ -84,7 +84,7 @@ func resourceReference(title, entityType, example string, keys []resourceKey) st
 }
 
 func wrapped(names []string) string {
-	return strings.Join(plainText(strings.Join(names, ", ")), "\n") + "\n\n"
+	return strings.Join(descriptionLines(strings.Join(names, ", ")), "\n") + "\n\n"
 }
 
 func code(text string) string {
@@ -96,7 +96,7 @@ func code(text string) string {
 
 // row has the whole description if gregor wrote it, and the first sentence of one by Kafka.
 func row(b *strings.Builder, k *config.Key, third string) {
-	text := strings.Join(plainText(k.Description()), " ")
+	text := strings.Join(descriptionLines(k.Description()), " ")
 	if !k.Own && k.Description() == k.Doc {
 		text = firstSentence(text)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // secretsDir is where images of Kafka expect key stores and the files with their passwords.
@@ -41,7 +43,7 @@ func secretProperties(dir string, environ []string) ([]envProperty, error) {
 			}
 			p := envProperty{variable: name, key: s.key, value: file}
 			if s.isPassword {
-				text, err := readText(file)
+				text, err := textfile.Secret(file)
 				if err != nil {
 					return nil, fmt.Errorf("environment variable %s: %w", name, err)
 				}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func TestAuditLogHasItsOwnLevelAndLines(t *testing.T) {
@@ -87,9 +88,9 @@ func TestToolNamesAPlaceholderThatNoProviderReplaced(t *testing.T) {
 
 func TestMistypedSecretIsNotPrinted(t *testing.T) {
 	for _, password := range []string{`hunter2\user`, `hunter2\u1`, `a"hunter2`, `a"hunter2=`} {
-		props, err := parseProperties([]byte(`sasl.jaas.config=a.B required password="` + password + `";`))
+		props, err := text.ParseProperties([]byte(`sasl.jaas.config=a.B required password="` + password + `";`))
 		if err == nil {
-			_, err = auth.ParseLoginEntry(props[0].value)
+			_, err = auth.ParseLoginEntry(props[0].Value)
 		}
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", password, err)

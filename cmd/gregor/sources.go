@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // readConfig resolves what a start would use: the file, if one is named, then
@@ -125,13 +126,13 @@ func fileSource(path string) (config.Source, error) {
 }
 
 func parseSource(path string, data []byte) (config.Source, error) {
-	props, err := parseProperties(data)
+	props, err := text.ParseProperties(data)
 	if err != nil {
 		return config.Source{}, fmt.Errorf("%s: %w", path, err)
 	}
 	src := config.Source{Name: path}
 	for _, p := range props {
-		src.Lines = append(src.Lines, config.Line{Key: p.key, Value: p.value, Line: p.line})
+		src.Lines = append(src.Lines, config.Line{Key: p.Key, Value: p.Value, Line: p.Line})
 	}
 	return src, nil
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 func TestVersionOfModule(t *testing.T) {
@@ -18,7 +20,7 @@ func TestVersionOfModule(t *testing.T) {
 }
 
 func TestChartHasTheNextVersion(t *testing.T) {
-	chart, err := readText("../../charts/gregor/Chart.yaml")
+	chart, err := textfile.Read("../../charts/gregor/Chart.yaml")
 	if err != nil || !strings.Contains(chart, "\nversion: "+nextVersion+"\n") {
 		t.Errorf("Chart.yaml should have version %s: %v", nextVersion, err)
 	}

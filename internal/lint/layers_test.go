@@ -122,10 +122,10 @@ var layers = map[string]layer{
 	},
 	"cmd/cli": {
 		ours:  []string{"admin/grouplag", "admin/aclcheck", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
-		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr, "golang.org/x/text"},
+		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
+		ours:  []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/schemas": {
@@ -140,7 +140,7 @@ var layers = map[string]layer{
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/notation", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
+	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
@@ -191,7 +191,8 @@ var layers = map[string]layer{
 	"internal/clients":       {third: []string{kmsg}},
 	"internal/manual":        {},
 	"admin/grouplag":         {third: []string{kmsg}},
-	"internal/textwrap":      {},
+	"internal/text":          {third: []string{xtext, humanize}},
+	"internal/textfile":      {},
 	"internal/family":        {},
 	"internal/incident":      {third: []string{zerolog}},
 	"internal/loglimit":      {third: []string{zerolog}},
@@ -212,13 +213,10 @@ var layers = map[string]layer{
 	"internal/backoff":       {},
 	"admin/outcome":          {third: []string{kerr}},
 	"admin/offsetreset":      {ours: []string{"admin/outcome"}, third: []string{kerr, kmsg}},
-	"admin/notation":         {ours: []string{"admin/offsetreset"}},
-	"internal/spelling":      {},
 	"admin/recordjson":       {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/histogram":     {},
 	"internal/pace":          {},
 	"internal/timeleft":      {},
-	"internal/timetext":      {},
 	"internal/topicrule":     {},
 	"internal/usergroup":     {},
 	"internal/tokensource":   {third: []string{"golang.org/x/oauth2", "github.com/twmb/franz-go/pkg/sasl"}},
@@ -328,7 +326,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/timetext", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.
@@ -362,6 +360,7 @@ const (
 	prometheus = "github.com/prometheus/client_golang"
 	promModel  = "github.com/prometheus/client_model"
 	azure      = "github.com/Azure/azure-sdk-for-go"
+	humanize   = "github.com/dustin/go-humanize"
 	goldmark   = "github.com/yuin/goldmark"
 	minio      = "github.com/minio/minio-go/v7"
 	jose       = "github.com/go-jose/go-jose/v4"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // maxFileBytes is the default of sasl.server.max.receive.size.
@@ -17,23 +17,18 @@ const maxFileBytes = 512 << 10
 type tokenFile string
 
 func (path tokenFile) read(context.Context) (string, error) {
-	file, err := os.Open(string(path))
+	content, err := textfile.Secret(string(path))
 	if err != nil {
 		return "", err
 	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	if err != nil {
-		return "", err
-	}
-	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+	token := strings.TrimSpace(content)
 	switch {
-	case len(data) > maxFileBytes:
+	case len(content) > maxFileBytes:
 		return "", fmt.Errorf("the file is larger than %d bytes", maxFileBytes)
 	case token == "":
 		return "", errors.New("the file is empty")
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }):
-		return "", errors.New("the file must contain only the token: on one line, in UTF-8, and without JSON, quotes or the word Bearer")
+		return "", errors.New("the file must contain only the token: on one line, and without JSON, quotes or the word Bearer")
 	}
 	if expiry := expiryOf(token); !expiry.IsZero() && !time.Now().Before(expiry) { // a broker would not tell the reason
 		return "", fmt.Errorf("the token expired at %s, so save a new token in the file", expiry.UTC().Format(time.RFC3339))

@@ -137,7 +137,7 @@ func TestTokenFile(t *testing.T) {
 	for content, want := range map[string]string{
 		"a.b.c": "a.b.c<nil>", "\ufeffd.e.f\r\n": "d.e.f<nil>", "\n": "is empty", `{"access_token":"hunter2"}`: "only the token",
 		expiringAt(60): "expired at 1970-01-01T00:01:00Z", expiringAt(1 << 35): "<nil>",
-		"Bearer hunter2": "only the token", "\xff\xfea\x00": "UTF-8", strings.Repeat("a", maxFileBytes+1): "larger than",
+		"Bearer hunter2": "only the token", "\xff\xfea\x00": "a<nil>", "hunter2\xe4": "UTF-8", strings.Repeat("a", maxFileBytes+1): "larger than",
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -46,15 +47,15 @@ func (s Snapshot) Write(out io.Writer) error {
 }
 
 // Read reads a backup file, and rejects a file that is truncated or modified. Different line endings,
-// trailing blanks and a byte order mark do not count as modifications.
+// trailing blanks, a byte order mark and UTF-16 do not count as modifications.
 func Read(in io.Reader) (Snapshot, error) {
 	var s Snapshot
-	lines, sum := bufio.NewScanner(in), sha256.New()
+	lines, sum := bufio.NewScanner(text.NewReader(in)), sha256.New()
 	lines.Buffer(nil, maxLine)
 	if !lines.Scan() && lines.Err() != nil && !errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return s, lines.Err()
 	}
-	line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))
+	line := strings.TrimSpace(lines.Text())
 	if err := s.parseHeader(line); err != nil {
 		return s, err
 	}
@@ -79,8 +80,6 @@ func Read(in io.Reader) (Snapshot, error) {
 func (s *Snapshot) parseHeader(line string) error {
 	var version int
 	switch _, err := fmt.Sscanf(line, header, &version, &s.Revision); {
-	case strings.HasPrefix(line, "\xff\xfe"), strings.HasPrefix(line, "\xfe\xff"):
-		return errors.New("the file was saved as UTF-16: convert it to UTF-8")
 	case version > format:
 		return fmt.Errorf("the backup has format %d, and this gregor reads up to %d", version, format)
 	case err != nil:

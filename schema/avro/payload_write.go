@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/timetext"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decimal"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -224,29 +224,29 @@ func (w *payloadWriter) bytes(l *layout, b []byte) error {
 	return nil
 }
 
-func (w *payloadWriter) text(l *layout, text string) error {
+func (w *payloadWriter) text(l *layout, written string) error {
 	switch l.kind {
 	case "string":
-		w.sized(text)
+		w.sized(written)
 		return nil
 	case "enum":
-		i := slices.Index(l.symbols, text)
+		i := slices.Index(l.symbols, written)
 		if i < 0 {
 			return fmt.Errorf("a symbol of %s is expected, such as %q", l.name, l.symbols[:min(len(l.symbols), 10)])
 		}
 		w.long(i)
 		return nil
 	case "bytes", "fixed":
-		return w.textAsBytes(l, text)
+		return w.textAsBytes(l, written)
 	case "float", "double":
-		if isNonFinite(text) {
-			return w.number(l, text)
+		if isNonFinite(written) {
+			return w.number(l, written)
 		}
 	case "int", "long":
 		if t, ok := timeTypes[l.meaning]; ok {
-			count, err := t.parse(text)
+			count, err := t.parse(written)
 			if err != nil && !w.exact {
-				count, err = t.parse(timetext.Normalize(text))
+				count, err = t.parse(text.NormalizeTime(written))
 			}
 			if err != nil {
 				return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -35,8 +36,8 @@ const deepest = 500
 var errDeep = fmt.Errorf("the schema is nested more than %d levels deep", deepest)
 
 // parseJSON reads one value and nothing behind it.
-func parseJSON(text string) (*value, error) {
-	d := json.NewDecoder(bytes.NewReader(withoutComments(strings.TrimPrefix(text, "\ufeff"))))
+func parseJSON(source string) (*value, error) {
+	d := json.NewDecoder(bytes.NewReader(withoutComments(text.TrimMark(source))))
 	d.UseNumber()
 	v, err := readValue(d, 0)
 	if err != nil {

@@ -48,7 +48,7 @@ func (c *comparison) apart(s *js.Schema, w written, onlyNamed bool, depth int) b
 	case integer, fraction:
 		low, high := lowest(both.all, both.kinds == integer), highest(both.all, both.kinds == integer)
 		apart = low != nil && high != nil && (low.at.Cmp(high.at) > 0 || low.at.Cmp(high.at) == 0 && (low.open || high.open))
-	case text:
+	case texts:
 		apart = crossed(both, func(s *js.Schema) (*int, *int) { return s.MinLength, s.MaxLength })
 	case array:
 		apart = crossed(both, func(s *js.Schema) (*int, *int) { return s.MinItems, mostItems(s) })

@@ -256,7 +256,7 @@ func (c *comparison) keywords(r *js.Schema, w written) []string {
 	if w.kinds&numbers != 0 {
 		c.number(&why, r, w)
 	}
-	if w.kinds&text != 0 {
+	if w.kinds&texts != 0 {
 		c.text(&why, r, w)
 	}
 	if w.kinds&array != 0 {

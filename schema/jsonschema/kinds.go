@@ -16,10 +16,10 @@ const (
 	boolean
 	integer
 	fraction
-	text
+	texts
 	array
 	objects
-	anything = null | boolean | integer | fraction | text | array | objects
+	anything = null | boolean | integer | fraction | texts | array | objects
 	numbers  = integer | fraction
 )
 
@@ -31,7 +31,7 @@ var kindNames = []struct {
 	{"boolean", boolean},
 	{"number", numbers},
 	{"integer", integer},
-	{"string", text},
+	{"string", texts},
 	{"array", array},
 	{"object", objects},
 }
@@ -76,7 +76,7 @@ func kindOf(value any) kinds {
 		}
 		return fraction
 	case string:
-		return text
+		return texts
 	case []any:
 		return array
 	}

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // What a schema may cost.
@@ -37,18 +39,18 @@ type reader struct {
 	objects int
 }
 
-func parseTree(text string) (any, error) {
-	if len(text) > maxText {
-		return nil, fmt.Errorf("the schema has %d bytes; %d are allowed", len(text), maxText)
+func parseTree(source string) (any, error) {
+	if len(source) > maxText {
+		return nil, fmt.Errorf("the schema has %d bytes; %d are allowed", len(source), maxText)
 	}
-	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+	if !utf8.ValidString(source) || strings.ContainsRune(source, 0) {
 		return nil, errors.New("the schema is not UTF-8 text")
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
-	if strings.TrimSpace(text) == "" {
+	source = text.TrimMark(source)
+	if strings.TrimSpace(source) == "" {
 		return nil, errors.New("the schema is empty")
 	}
-	r := &reader{Decoder: json.NewDecoder(strings.NewReader(text))}
+	r := &reader{Decoder: json.NewDecoder(strings.NewReader(source))}
 	r.UseNumber()
 	tree, err := r.value(0)
 	if err == nil {
@@ -59,7 +61,7 @@ func parseTree(text string) (any, error) {
 	}
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		before := text[:min(int(r.InputOffset()), len(text))]
+		before := source[:min(int(r.InputOffset()), len(source))]
 		err = fmt.Errorf("the schema is not JSON: after line %d: %w", 1+strings.Count(before, "\n"), err)
 	}
 	return nil, err

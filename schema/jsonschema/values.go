@@ -252,7 +252,7 @@ func (c *comparison) object(why *reasons, r *js.Schema, w written) {
 	}
 	c.properties(why, r, w)
 	c.dependencies(why, r, w)
-	keys := written{kinds: text}
+	keys := written{kinds: texts}
 	for _, s := range w.all {
 		keys = keys.and(s.PropertyNames)
 	}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -268,21 +269,21 @@ func (w *web) importFile(from, name string) (*node, error) {
 	return &node{paths: 1}, nil
 }
 
-func parse(path, text string) (parser.Result, error) {
-	if isDescriptor(text) {
-		file, err := descriptor(text)
+func parse(path, source string) (parser.Result, error) {
+	if isDescriptor(source) {
+		file, err := descriptor(source)
 		if err != nil {
 			return nil, in(path, err)
 		}
 		file.Name = proto.String(path)
 		return parser.ResultWithoutAST(file), nil
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
-	if err := checkText(text); err != nil {
+	source = text.TrimMark(source)
+	if err := checkText(source); err != nil {
 		return nil, in(path, err)
 	}
 	handler := tolerant()
-	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	tree, err := parser.Parse(path, strings.NewReader(source), handler)
 	if err != nil {
 		return nil, explain(err)
 	}

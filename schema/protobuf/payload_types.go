@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/gregor-broker/gregor/internal/timetext"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decimal"
 )
 
@@ -55,27 +55,27 @@ func readable(m protoreflect.Message) (text string, ok bool) {
 
 // fieldsOfReadable undoes readable. It leaves the values of other messages as they are.
 func fieldsOfReadable(message protoreflect.FullName, v any) (any, error) {
-	text, ok := v.(string)
+	written, ok := v.(string)
 	if n, isNumber := v.(json.Number); isNumber {
-		text, ok = n.String(), true
+		written, ok = n.String(), true
 	}
 	switch {
 	case ok && message == decimalMessage:
-		n, ok := decimal.Parse(text)
+		n, ok := decimal.Parse(written)
 		if !ok || n.Precision() > decimal.MaxDigits {
 			return nil, errors.New("a decimal number is expected")
 		}
 		return map[string]any{"value": n.Bytes(), "precision": n.Precision(), "scale": n.Scale}, nil
 	case ok && message == "google.protobuf.Timestamp":
-		return timetext.Normalize(text), nil
+		return text.NormalizeTime(written), nil
 	case ok && message == dateMessage:
-		at, err := time.Parse(time.DateOnly, text)
+		at, err := time.Parse(time.DateOnly, written)
 		if err != nil {
 			return nil, errors.New(`a date such as "2026-01-31" is expected`)
 		}
 		return map[string]any{"year": at.Year(), "month": int(at.Month()), "day": at.Day()}, nil
 	case ok && message == clockMessage:
-		at, err := time.Parse(clockForm, text)
+		at, err := time.Parse(clockForm, written)
 		if err != nil {
 			return nil, errors.New(`a time such as "13:45:00" is expected`)
 		}

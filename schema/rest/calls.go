@@ -357,7 +357,7 @@ func finish(v any, err error) (reply, error) {
 	switch v := v.(type) {
 	case nothingElse:
 		return reply{Status: http.StatusNoContent}, nil
-	case text:
+	case schemaText:
 		return reply{Status: http.StatusOK, Body: []byte(v)}, nil
 	case listInParts:
 		return v.firstPart()

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -212,7 +212,7 @@ func body(w http.ResponseWriter, r *http.Request) ([]byte, *reply) {
 	case !utf8.Valid(b):
 		out = rejection(http.StatusBadRequest, "The request is not in UTF-8")
 	default:
-		return bytes.TrimPrefix(b, []byte("\ufeff")), nil
+		return text.TrimMark(b), nil
 	}
 	return nil, &out
 }

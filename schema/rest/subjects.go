@@ -152,14 +152,14 @@ func (a *api) getVersionText(ctx context.Context, r *request) (any, error) {
 	return textOf(a.show(ctx, r, v))
 }
 
-// text is an answer that is no JSON of ours but a schema as it is.
-type text string
+// schemaText is an answer that is no JSON of ours but a schema as it is.
+type schemaText string
 
 func textOf(s *schemaResponse, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return text(s.Schema), nil
+	return schemaText(s.Schema), nil
 }
 
 func (a *api) getReferrers(ctx context.Context, r *request) (any, error) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 var (
@@ -78,7 +78,7 @@ func (a *arguments) ids(name string) (ids []int32) {
 
 // file is the text of the file that an option names.
 func (a *arguments) file(name string) []byte {
-	text, err := cli.ReadText(a.text(name))
+	text, err := textfile.Bytes(a.text(name))
 	a.err = cmp.Or(a.err, err)
 	return text
 }

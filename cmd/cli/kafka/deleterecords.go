@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 var deleteRecordsTool = tool{
@@ -34,7 +35,7 @@ func runDeleteRecords(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	text, err := cli.ReadText(file)
+	text, err := textfile.Bytes(file)
 	if err != nil {
 		return err
 	}

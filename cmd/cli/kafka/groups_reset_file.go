@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // readPlan reads what --export printed: topic, partition and offset, with the group in front if there were several groups.
 // The first row decides the format of all rows, so that a row with a comma too many cannot count as another group's row.
 func readPlan(file string, groups []string) (plan, error) {
-	text, err := cli.ReadText(file)
+	text, err := textfile.Bytes(file)
 	if err != nil {
 		return nil, &exception{"java.lang.RuntimeException", err.Error()}
 	}

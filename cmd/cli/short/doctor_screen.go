@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/internal/manual"
-	"github.com/gregor-broker/gregor/internal/textwrap"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // styledTerminal is the standard output if a person reads it.
@@ -109,7 +109,7 @@ func (s *reportScreen) showNotes(b diagnosis.Block) {
 }
 
 // showLine shows an entry without its details and its cure. It shortens a note to one line.
-func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string) {
+func (s *reportScreen) showLine(label string, entry diagnosis.Entry, line string) {
 	s.shortened = true
 	similar := ""
 	if count := entry.SimilarCount(); count > 0 {
@@ -117,14 +117,14 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, text string
 	}
 	if entry.Severity == diagnosis.Note {
 		width := s.width - len(label) - len(similar)
-		if len(text) > width && entry.Group != "" { // a long id tells less than the end of the sentence
+		if len(line) > width && entry.Group != "" { // a long id tells less than the end of the sentence
 			const shortestID = 30
-			id := textwrap.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+width-len(text)))
-			text = strings.ReplaceAll(text, entry.Group, id)
+			id := text.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+width-len(line)))
+			line = strings.ReplaceAll(line, entry.Group, id)
 		}
-		text = textwrap.Shorten(access.OneLine(text), width)
+		line = text.Shorten(access.OneLine(line), width)
 	}
-	s.wrap(label, severityStyles[entry.Severity], text+similar, stylePlain)
+	s.wrap(label, severityStyles[entry.Severity], line+similar, stylePlain)
 }
 
 func (s *reportScreen) showEntry(name string, entry diagnosis.Entry) {
@@ -182,7 +182,7 @@ func (s *reportScreen) showCure(steps []diagnosis.Step) {
 		}
 		lines := []string{access.OneLine(command)}
 		if !strings.Contains(command, "'") { // a line cannot be continued inside of quotes
-			lines = textwrap.Lines(lines[0], s.width-len(indent+`   \`))
+			lines = text.Wrap(lines[0], s.width-len(indent+`   \`))
 		}
 		s.out.Print(styleCommand, indent+strings.Join(lines, " \\\n  "+indent))
 		s.out.Print(stylePlain, "\n")
@@ -213,12 +213,12 @@ const glue = "\x00"
 var gluedCommand = regexp.MustCompile(`gregor\x00[\w\x00/-]+`)
 
 // wrap writes a text after a label, and indents its other lines. A page of the manual becomes the command that shows it.
-func (s *reportScreen) wrap(label, labelStyle, text, style string) {
-	text = manual.Reference.ReplaceAllStringFunc(access.OneLine(text), func(page string) string {
+func (s *reportScreen) wrap(label, labelStyle, paragraph, style string) {
+	paragraph = manual.Reference.ReplaceAllStringFunc(access.OneLine(paragraph), func(page string) string {
 		return strings.ReplaceAll(manual.Command(page), " ", glue)
 	})
 	indent := len([]rune(label))
-	for _, line := range textwrap.Lines(text, s.width-indent) {
+	for _, line := range text.Wrap(paragraph, s.width-indent) {
 		s.out.Print(labelStyle, label)
 		commands := gluedCommand.FindAllString(line, -1)
 		for i, part := range gluedCommand.Split(line, -1) {

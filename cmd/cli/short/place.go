@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/timetext"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // place is somewhere in a log, as people say it: start, end, 42 for an offset, -5 for the
@@ -22,31 +22,31 @@ type place offsetreset.Target
 
 const places = "start, end, an offset, -5 for the last five offsets, 10m or 2d for so long ago, or a local time as 2006-01-02T15:04:05"
 
-func parsePlace(text string, now time.Time) (place, error) {
-	switch text {
+func parsePlace(typed string, now time.Time) (place, error) {
+	switch typed {
 	case "start":
 		return place{Kind: offsetreset.Earliest}, nil
 	case "end":
 		return place{Kind: offsetreset.Latest}, nil
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		if n < 0 || strings.HasPrefix(text, "-") {
+	if n, err := strconv.ParseInt(typed, 10, 64); err == nil {
+		if n < 0 || strings.HasPrefix(typed, "-") {
 			return place{Kind: offsetreset.BeforeEnd, N: -n}, nil
 		}
 		return place{Kind: offsetreset.Offset, N: n}, nil
 	}
-	if ago, err := offsetreset.ParseAge(text); err == nil && ago >= 0 {
+	if ago, err := offsetreset.ParseAge(typed); err == nil && ago >= 0 {
 		return place{Kind: offsetreset.Time, At: now.Add(-ago)}, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, timetext.Normalize(text), now.Location()); err == nil {
+		if t, err := time.ParseInLocation(layout, text.NormalizeTime(typed), now.Location()); err == nil {
 			if zone := os.Getenv("TZ"); layout != time.RFC3339 && isUnknownZone(zone, now.Location()) {
 				return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
 			}
 			return place{Kind: offsetreset.Time, At: t}, nil
 		}
 	}
-	return place{}, fmt.Errorf("%q is no place in a log: it is %s", text, places)
+	return place{}, fmt.Errorf("%q is no place in a log: it is %s", typed, places)
 }
 
 // isUnknownZone says that Go has silently taken UTC in place of the zone in TZ.

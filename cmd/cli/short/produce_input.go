@@ -1,19 +1,16 @@
 package short
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // input is where produce takes its records from.
@@ -32,7 +29,7 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	var in io.Reader = strings.NewReader(strings.Join(arguments, "\n"))
 	if len(arguments) == 0 {
 		widenPipe(p.session.In)
-		in = withoutBOM(p.session.In)
+		in = text.NewReader(p.session.In)
 	}
 	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():
@@ -45,19 +42,6 @@ func (p *producer) openInput(arguments []string, limit int) input {
 		return &argumentInput{arguments, p.separator}
 	}
 	return &lineInput{lines: cli.NewLines(in, limit), separator: p.separator}
-}
-
-// withoutBOM drops a byte order mark, and converts UTF-16 that has such a mark, as Windows PowerShell writes it.
-func withoutBOM(in io.Reader) io.Reader {
-	buffered := bufio.NewReaderSize(in, 64<<10)
-	// The transformer waits for three bytes, which a short first line at a terminal does not have.
-	switch first, err := buffered.Peek(1); {
-	case err == io.EOF: // a terminal reports Ctrl-D only once
-		return strings.NewReader("")
-	case err == nil && first[0] >= 0xef:
-		return transform.NewReader(buffered, unicode.BOMOverride(transform.Nop))
-	}
-	return buffered
 }
 
 // withFileHint explains the error of an argument that is a file's name in place of a value.

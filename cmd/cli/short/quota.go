@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/notation"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The protocol's types of entities are also the names of the options.
@@ -275,9 +275,9 @@ func (f *flags) printQuotas(out io.Writer, rows []quotaRow) error {
 	lines := &table{head: []string{"USER", "CLIENT ID", "IP", "QUOTA", "VALUE"}, empty: "no quotas"}
 	for _, r := range rows {
 		value := strconv.FormatFloat(r.Value, 'f', -1, 64)
-		if notation.IsSize(r.Quota) && r.Value < math.MaxInt64 {
+		if text.IsSize(r.Quota) && r.Value < math.MaxInt64 {
 			size := byteSize(int64(r.Value))
-			if notation.PlainValue(r.Quota, size) != value { // a rounded value could not be set again
+			if text.PlainValue(r.Quota, size) != value { // a rounded value could not be set again
 				size = value + " B"
 			}
 			value = size + "/s"

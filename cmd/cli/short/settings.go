@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/gregor-broker/gregor/admin/notation"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var numberWithUnit = regexp.MustCompile(`^[0-9][0-9a-zA-Z., ]*[a-zA-Z]$`)
@@ -19,9 +19,9 @@ func parseSetting(pair string) (key, value string, _ error) {
 	key = strings.TrimSpace(key)
 	var forms string
 	switch {
-	case notation.IsDuration(key):
+	case text.IsDuration(key):
 		forms = "milliseconds, or a duration such as 7d, 12h or 30min"
-	case notation.IsSize(key):
+	case text.IsSize(key):
 		forms = "bytes, or a size such as 500MB or 1GiB"
 	default:
 		return key, value, nil
@@ -30,7 +30,7 @@ func parseSetting(pair string) (key, value string, _ error) {
 		// Minutes in place of months would delete the records at once.
 		return "", "", fmt.Errorf("%s: write %smin for minutes, or a number of days for months, such as 90d", pair, number)
 	}
-	value = notation.PlainValue(key, value)
+	value = text.PlainValue(key, value)
 	if numberWithUnit.MatchString(value) {
 		return "", "", fmt.Errorf("%s: write %s", pair, forms)
 	}

@@ -46,7 +46,7 @@ func (t *table) write(out io.Writer) error {
 	for _, row := range t.rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = text(cell)
+			cells[i] = cellText(cell)
 		}
 		line(cells)
 	}
@@ -61,7 +61,7 @@ func (t *table) measure() (widths []int, right []bool) {
 		for _, row := range t.rows {
 			_, number := row[i].(int64)
 			right[i] = right[i] || number
-			widths[i] = max(widths[i], utf8.RuneCountInString(text(row[i])))
+			widths[i] = max(widths[i], utf8.RuneCountInString(cellText(row[i])))
 		}
 	}
 	return widths, right
@@ -90,7 +90,7 @@ func (t *table) fit(out io.Writer, flexible ...string) {
 	}
 	for _, row := range t.rows {
 		for _, i := range columns {
-			if cell, width := []rune(text(row[i])), widths[i]; len(cell) > width {
+			if cell, width := []rune(cellText(row[i])), widths[i]; len(cell) > width {
 				row[i] = string(cell[:width/2]) + "…" + string(cell[len(cell)-(width-1)/2:])
 			}
 		}
@@ -107,7 +107,7 @@ func hostCell(out io.Writer, host string) string {
 
 var lineBreaks = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 
-func text(cell any) string {
+func cellText(cell any) string {
 	switch v := cell.(type) {
 	case int64:
 		return strconv.FormatInt(v, 10)

@@ -11,10 +11,9 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const longestPassword = 1024
@@ -41,15 +40,15 @@ func (f *flags) readPassword(ctx context.Context, user string) (password string,
 }
 
 func pipedPassword(ctx context.Context, in io.Reader) (string, error) {
-	var text []byte
+	var piped []byte
 	err := cli.Until(ctx, func() (err error) {
-		text, err = io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), 2*longestPassword))
+		piped, err = io.ReadAll(io.LimitReader(text.NewReader(in), 2*longestPassword))
 		return err
 	})
 	if err != nil {
 		return "", err
 	}
-	return strings.TrimRight(string(text), "\r\n"), nil
+	return strings.TrimRight(string(piped), "\r\n"), nil
 }
 
 func (f *flags) typedPassword(ctx context.Context, terminal int, user string) (string, error) {

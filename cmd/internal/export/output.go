@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/internal/filemode"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -204,7 +205,7 @@ func (e *exporter) complete(ctx context.Context, p *plan, own *report) error {
 		return err
 	}
 	// Kafka adds a directory.id at its first start. That removes the header, so stateOf knows each directory that Kafka has used.
-	identity := fmt.Appendf(nil, "%s%sversion=1\nnode.id=%d\ncluster.id=%s\n", metaHeader, sourceComment(own), own.Node, transfer.EscapeProperty(p.img.ClusterID))
+	identity := fmt.Appendf(nil, "%s%sversion=1\nnode.id=%d\ncluster.id=%s\n", metaHeader, sourceComment(own), own.Node, text.EscapeValue(p.img.ClusterID))
 	for _, d := range slices.Backward(e.dirs) {
 		meta := filepath.Join(d.To, metaFile)
 		if err := errors.Join(writePrivate(meta, identity), transfer.Own(meta, d.From)); err != nil {

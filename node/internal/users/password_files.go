@@ -8,7 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -69,14 +70,15 @@ func readPasswordFile(path string) ([]byte, error) {
 
 // parsePassword drops what editors and shells add to a line. Its errors repeat nothing of the file.
 func parsePassword(data []byte) (string, error) {
-	password := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), " \t\r\n")
+	password, err := text.Secret(data)
+	password = strings.TrimRight(password, " \t\r\n")
 	switch {
 	case len(data) > maxPasswordBytes:
 		return "", fmt.Errorf("has more than %d bytes", maxPasswordBytes)
+	case err != nil:
+		return "", fmt.Errorf("is rejected: %w", err)
 	case password == "":
 		return "", errors.New("is empty, or no file")
-	case !utf8.ValidString(password) || strings.Contains(password, "\x00"):
-		return "", errors.New("is UTF-16 or no text; save it as UTF-8")
 	case strings.ContainsAny(password, "\r\n"):
 		return "", errors.New("has more than one line")
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func writePasswords(t *testing.T, dir string, files map[string]string) string {
@@ -26,7 +28,7 @@ func TestPasswordFiles(t *testing.T) {
 	t.Parallel()
 	dir := writePasswords(t, t.TempDir(), map[string]string{
 		"saved": "\ufeffsesame ä\" \r\n", ".hidden": "sesame",
-		"empty": "\n", "wide": "\xff\xfes\x00", "lines": "sesame\nsesame", "long": strings.Repeat("sesame", 200),
+		"empty": "\n", "wide": "\xff\xfes\x00", "unmarked": "s\x00", "lines": "sesame\nsesame", "long": strings.Repeat("sesame", 200),
 	})
 	if err := errors.Join(os.Symlink(".hidden", dir+"/linked"), os.Symlink("nowhere", dir+"/dangling"), os.Mkdir(dir+"/folder", 0o700)); err != nil {
 		t.Fatal(err)
@@ -35,7 +37,7 @@ func TestPasswordFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !maps.Equal(files.passwords, map[string]string{"saved": `sesame ä"`, "linked": "sesame"}) {
+	if !maps.Equal(files.passwords, map[string]string{"saved": `sesame ä"`, "linked": "sesame", "wide": "s"}) {
 		t.Errorf("%q", files.passwords)
 	}
 	if said := fmt.Sprint(files.rejected); len(files.rejected) != 6 || strings.Contains(said, "sesame") || !strings.Contains(said, "UTF-16") {
@@ -53,7 +55,7 @@ func FuzzParsePassword(f *testing.F) {
 	f.Add([]byte("\ufeffsecret \r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		password, err := parsePassword(data)
-		if (err != nil) != (password == "") || !bytes.Contains(data, []byte(password)) || strings.ContainsAny(password, "\r\n\x00") {
+		if (err != nil) != (password == "") || !bytes.Contains(text.Convert(data), []byte(password)) || strings.ContainsAny(password, "\r\n\x00") {
 			t.Errorf("%q gives %q, %v", data, password, err)
 		}
 	})

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 	"github.com/gregor-broker/gregor/internal/filemode"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 const (
@@ -68,7 +68,7 @@ func Load() (*File, error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) {
 		return file, nil
 	}
-	text, err := cli.ReadText(path)
+	text, err := textfile.Bytes(path)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return file, err
 	}

@@ -11,13 +11,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
+	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
 // ReadFile reads a schema. If typeName is empty, the file's extension or content decides.
 func ReadFile(path, typeName string) (sr.Schema, error) {
-	text, err := cli.ReadText(path)
+	text, err := textfile.Bytes(path)
 	s := sr.Schema{Schema: string(text)}
 	switch {
 	case err != nil:

@@ -11,7 +11,7 @@ import (
 	"github.com/bufbuild/protocompile/parser/fastscan"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/protobuf"
 	"github.com/gregor-broker/gregor/schema/registry"
@@ -122,7 +122,7 @@ type protoLoader struct {
 }
 
 func (l *protoLoader) read(path string) (string, error) {
-	text, err := cli.ReadText(path)
+	text, err := textfile.Bytes(path)
 	if err != nil {
 		return "", err
 	}

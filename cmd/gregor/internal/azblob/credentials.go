@@ -16,6 +16,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -75,11 +76,11 @@ func (s *store) connectWithKey(address, account string, options *container.Clien
 		return err
 	}
 	useCurrentKey := func(*http.Request) error {
-		text, err := read()
+		data, err := read()
 		if err != nil {
 			return &credentialsError{remote.ErrDenied, err.Error()}
 		}
-		if key := strings.Trim(string(text), "\ufeff\" \t\r\n"); key == "" || shared.SetAccountKey(key) != nil {
+		if key := strings.Trim(string(text.Convert(data)), "\" \t\r\n"); key == "" || shared.SetAccountKey(key) != nil {
 			return &credentialsError{remote.ErrDenied, "expected only the account's access key in base64, as plain text, and no connection string"}
 		}
 		return nil

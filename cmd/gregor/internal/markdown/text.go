@@ -12,7 +12,7 @@ import (
 	"github.com/yuin/goldmark/util"
 
 	"github.com/gregor-broker/gregor/internal/manual"
-	"github.com/gregor-broker/gregor/internal/textwrap"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // pageFiles has the guides first, and then the pages of each directory.
@@ -139,8 +139,8 @@ func (w *textWriter) table(table *tables.Table, indent string) {
 	}
 }
 
-func (w *textWriter) wrap(marker, text string) {
-	for _, line := range textwrap.Lines(text, w.width-len(marker)) {
+func (w *textWriter) wrap(marker, paragraph string) {
+	for _, line := range text.Wrap(paragraph, w.width-len(marker)) {
 		w.out.WriteString(marker + line + "\n")
 		marker = strings.Repeat(" ", len(marker))
 	}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -152,10 +152,9 @@ func (f *File) warn(format string, args ...any) {
 
 // Text returns the content of the file.
 func (f *File) Text() []byte {
-	separators := strings.NewReplacer("=", `\=`, ":", `\:`, " ", `\ `)
-	text := []byte("# Written by gregor export, for Apache Kafka.\n")
+	content := []byte("# Written by gregor export, for Apache Kafka.\n")
 	for _, name := range slices.Sorted(maps.Keys(f.values)) {
-		text = fmt.Appendf(text, "%s=%s\n", separators.Replace(transfer.EscapeProperty(name)), transfer.EscapeProperty(f.values[name]))
+		content = fmt.Appendf(content, "%s=%s\n", text.EscapeKey(name), text.EscapeValue(f.values[name]))
 	}
-	return text
+	return content
 }

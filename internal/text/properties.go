@@ -1,4 +1,4 @@
-package main
+package text
 
 import (
 	"errors"
@@ -6,24 +6,27 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+	"unicode/utf8"
 )
 
-// property is one key of a properties file with the place it was found at, so
+// Property is one key of a properties file with the place it was found at, so
 // that an error can name the line that a person has to mend.
-type property struct {
-	key, value string
-	// line is the first line of the entry, counted from 1.
-	line int
+type Property struct {
+	Key, Value string
+	// Line is the first line of the entry, counted from 1.
+	Line int
 }
 
-// parseProperties reads the format of java.util.Properties.load: comments with
+// ParseProperties reads the format of java.util.Properties.load: comments with
 // # and !, keys ended by =, : or blanks, logical lines continued by a
-// backslash, \t \n \r \f and \uXXXX escapes. text.go says what encodings it reads. A later entry
+// backslash, \t \n \r \f and \uXXXX escapes. A later entry
 // for a key replaces an earlier one, as in Java, but both are returned in
 // order of appearance. No ${...} expansion takes place: Kafka has none, and JAAS
 // lines may contain it.
-func parseProperties(data []byte) ([]property, error) {
-	text, err := decode(data)
+//
+// Keys and values must be UTF-8 after Decode. Comments may have any encoding.
+func ParseProperties(data []byte) ([]Property, error) {
+	text, err := Decode(data)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +34,7 @@ func parseProperties(data []byte) ([]property, error) {
 	text = strings.ReplaceAll(text, "\r", "\n")
 	lines := strings.Split(text, "\n")
 
-	var props []property
+	var props []Property
 	for i := 0; i < len(lines); i++ {
 		first := i + 1
 		line := strings.TrimLeft(lines[i], " \t\f")
@@ -47,6 +50,16 @@ func parseProperties(data []byte) ([]property, error) {
 			line += strings.TrimLeft(lines[i], " \t\f")
 		}
 		rawKey, rawValue := splitProperty(line)
+		if !utf8.ValidString(line) {
+			what := "the key"
+			if utf8.ValidString(rawKey) {
+				what = rawKey + ": the value"
+			}
+			offset, invalid, _ := firstInvalid(strings.Join(lines[first-1:min(i+1, len(lines))], "\n"))
+			// The message has only one character, because the value may be a secret.
+			return nil, fmt.Errorf(`line %d: %s is not UTF-8: save the file as UTF-8, or use \u escapes, such as \u%04x for the byte 0x%X of ISO-8859-1`,
+				first+offset, what, invalid, invalid)
+		}
 		key, err := unescape(rawKey)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", first, err)
@@ -58,7 +71,7 @@ func parseProperties(data []byte) ([]property, error) {
 		if key == "" {
 			return nil, fmt.Errorf("line %d: no key before the separator", first)
 		}
-		props = append(props, property{key: key, value: value, line: first})
+		props = append(props, Property{Key: key, Value: value, Line: first})
 	}
 	return props, nil
 }
@@ -142,3 +155,36 @@ func unescape(s string) (string, error) {
 
 // errEscape leaves the text out, as it may be a secret.
 var errEscape = errors.New(`malformed \uXXXX escape: write \\ for a backslash`)
+
+// EscapeValue writes a value so that Java's properties and ParseProperties
+// read it back. Kafka reads its file as ISO-8859-1, so other characters are escaped.
+func EscapeValue(s string) string {
+	var b strings.Builder
+	for i, r := range s {
+		switch {
+		case r == ' ' && i > 0:
+			b.WriteByte(' ')
+		case r == ' ' || r == '\\':
+			b.WriteByte('\\')
+			b.WriteRune(r)
+		case r == '\n':
+			b.WriteString(`\n`)
+		case r == '\r':
+			b.WriteString(`\r`)
+		case r == '\t':
+			b.WriteString(`\t`)
+		case r < ' ' || r > '~':
+			for _, unit := range utf16.AppendRune(nil, r) {
+				fmt.Fprintf(&b, `\u%04X`, unit)
+			}
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+var separators = strings.NewReplacer("=", `\=`, ":", `\:`, " ", `\ `)
+
+// EscapeKey is EscapeValue for a key, which a separator would end.
+func EscapeKey(key string) string { return separators.Replace(EscapeValue(key)) }

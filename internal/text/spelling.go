@@ -1,5 +1,4 @@
-// Package spelling compares the name of a setting with the names that may have been meant.
-package spelling
+package text
 
 import (
 	"slices"
@@ -7,9 +6,9 @@ import (
 	"unicode"
 )
 
-// Plain is a name without what people add to it: capital letters, and other
+// PlainName is a name without what people add to it: capital letters, and other
 // signs between the words.
-func Plain(name string) string {
+func PlainName(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '_' || r == '-' || unicode.IsSpace(r):

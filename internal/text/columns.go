@@ -1,13 +1,13 @@
-// Package textwrap fits text into the columns of a terminal. Each character counts as one column.
-package textwrap
+package text
 
 import (
 	"strings"
 	"unicode/utf8"
 )
 
-// Lines breaks a text at its spaces. A word that is longer than the width stays whole, so that it can be copied.
-func Lines(text string, width int) (lines []string) {
+// Wrap breaks a text at its spaces. Each character counts as one column. A word that is longer than the width stays whole,
+// so that it can be copied.
+func Wrap(text string, width int) (lines []string) {
 	used := 0
 	for word := range strings.FieldsSeq(text) {
 		length := utf8.RuneCountInString(word)

@@ -1,6 +1,7 @@
-package main
+package text
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -13,7 +14,7 @@ func TestParseProperties(t *testing.T) {
 		"  log.dirs : /a,/b\nnum.partitions 3\n" +
 		"sasl.jaas.config=Login required \\\n    username=\"u\" \\\n    password=\"p${x}\";\n" +
 		"esc\\ aped\\=key=v\\u00e9\\tx\nempty=\nbare\nwin=C:\\\\dir\\\\\r\nlast=1"
-	want := []property{
+	want := []Property{
 		{"listeners", "PLAINTEXT://:9092", 4},
 		{"log.dirs", "/a,/b", 5},
 		{"num.partitions", "3", 6},
@@ -24,7 +25,7 @@ func TestParseProperties(t *testing.T) {
 		{"win", `C:\dir\`, 13},
 		{"last", "1", 14},
 	}
-	got, err := parseProperties([]byte(in))
+	got, err := ParseProperties([]byte(in))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,10 +39,24 @@ func TestParseProperties(t *testing.T) {
 	}
 }
 
-func TestParsePropertiesLatin1(t *testing.T) {
-	got, err := parseProperties([]byte("k=caf\xe9"))
-	if err != nil || got[0].value != "café" {
-		t.Fatalf("got %+v, %v", got, err)
+func TestCommentInAnotherEncodingChangesNothing(t *testing.T) {
+	for _, in := range []string{"k=pässword\n# ge\xe4ndert\n", "\ufeff ! \xe4\r\nk=pässword"} {
+		if got, err := ParseProperties([]byte(in)); err != nil || len(got) != 1 || got[0].Value != "pässword" {
+			t.Errorf("%q: got %+v, %v", in, got, err)
+		}
+	}
+}
+
+func TestPropertyMustBeUTF8(t *testing.T) {
+	for in, want := range map[string][2]string{
+		"a=1\nk=hunter\xe9":        {"line 2: k: the value is not UTF-8", `\u00e9`},
+		"k=a \\\n  hunter\xe4\xf6": {"line 2: k: the value is not UTF-8", `\u00e4`},
+		"#\xe9\n\nk\xfc=hunter":    {"line 3: the key is not UTF-8", `\u00fc`},
+	} {
+		_, err := ParseProperties([]byte(in))
+		if said := fmt.Sprint(err); !strings.HasPrefix(said, want[0]) || !strings.Contains(said, want[1]) || strings.Contains(said, "hunter") {
+			t.Errorf("%q: got %v, want %q", in, err, want)
+		}
 	}
 }
 
@@ -52,7 +67,7 @@ func TestParsePropertiesErrors(t *testing.T) {
 		"b=\\u12g4":     "line 1: b: malformed",
 		"a=1\\\n2\n\\u": "line 3: malformed",
 	} {
-		_, err := parseProperties([]byte(in))
+		_, err := ParseProperties([]byte(in))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", in, err, want)
 		}
@@ -68,13 +83,13 @@ func FuzzParseProperties(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		got, err := parseProperties([]byte(in))
+		got, err := ParseProperties([]byte(in))
 		if err != nil {
 			return
 		}
 		for _, p := range got {
-			if p.line < 1 || p.line > strings.Count(in, "\n")+strings.Count(in, "\r")+1 {
-				t.Fatalf("line %d is not in the input", p.line)
+			if p.Line < 1 || p.Line > strings.Count(in, "\n")+strings.Count(in, "\r")+1 {
+				t.Fatalf("line %d is not in the input", p.Line)
 			}
 		}
 		// The oracle knows nothing of a carriage return alone, of a key
@@ -89,7 +104,7 @@ func FuzzParseProperties(f *testing.F) {
 		}
 		last := map[string]string{}
 		for _, p := range got {
-			last[p.key] = p.value
+			last[p.Key] = p.Value
 		}
 		for k, v := range last {
 			if o, _ := oracle.Get(k); o != v {

@@ -1,0 +1,37 @@
+package text
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// IsDuration says that a setting counts milliseconds.
+func IsDuration(key string) bool { return strings.HasSuffix(key, ".ms") }
+
+// IsSize says that a setting or a quota counts bytes.
+func IsSize(key string) bool { return strings.HasSuffix(key, ".bytes") || isByteRate(key) }
+
+func isByteRate(key string) bool { return strings.HasSuffix(key, "_byte_rate") }
+
+// PlainValue converts the value of a setting or a quota to Kafka's notation. It leaves any other text for the broker to check.
+func PlainValue(key, text string) string {
+	text = strings.TrimSpace(text)
+	if strings.HasSuffix(key, "retention.bytes") && strings.HasSuffix(text, "m") {
+		return text // it may mean minutes or months for retention.ms, and so few megabytes would delete the records at once
+	}
+	if d, ok := ParseDuration(text); ok && IsDuration(key) && d%time.Millisecond == 0 {
+		return strconv.FormatInt(d.Milliseconds(), 10)
+	}
+	parse := ParseSize
+	if isByteRate(key) {
+		parse = ParseRate
+	}
+	if n, ok := parse(text); ok && IsSize(key) {
+		return strconv.FormatInt(n, 10)
+	}
+	if n, err := ParseNumber(text, 64); err == nil && (IsDuration(key) || IsSize(key) || strings.HasSuffix(key, ".messages") || strings.HasSuffix(key, "_rate")) {
+		return strconv.FormatInt(n, 10)
+	}
+	return text
+}

@@ -1,0 +1,41 @@
+package text
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestPlainValue(t *testing.T) {
+	for key, values := range map[string]map[string]string{
+		"retention.ms": {
+			"7 days": "604800000", "1d12h": "129600000", "5 min": "300000", "1,000": "1000", "−1": "-1", "0": "0",
+			"30 mins": "1800000", "1 hour 1 minute": "3660000", "30 ms": "30", "30 min s": "", "30 m s": "",
+			"1,5": "", "0,500": "", "1M": "", "1 month": "", "1 5h": "", "1us": "", "-1h": "", "1 GB": "",
+		},
+		"retention.bytes":    {"1.5 GB": "1500000000", "1MiB": "1048576", "1gb": "1000000000", "1m": "", "0.5 B": "", "99999 PB": ""},
+		"producer_byte_rate": {"1G": "1000000000", "2m": "2000000", "1MB/s": "1000000", "1.5": ""},
+		"some.list":          {"1,100": "", "1d": ""},
+	} {
+		for text, want := range values {
+			if got := PlainValue(key, text); got != cmp.Or(want, text) {
+				t.Errorf("%s=%s becomes %s", key, text, got)
+			}
+		}
+	}
+}
+
+func FuzzPlainValue(f *testing.F) {
+	for _, text := range []string{"7 days", "1d12h", "1.5 GB", "9,894"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, key := range []string{"retention.ms", "retention.bytes"} {
+			plain := PlainValue(key, text)
+			if _, err := strconv.ParseInt(plain, 10, 64); err != nil && plain != strings.TrimSpace(text) {
+				t.Errorf("%s=%q became %q, which is no number", key, text, plain)
+			}
+		}
+	})
+}

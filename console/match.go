@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decimal"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -199,9 +200,9 @@ func (q *query) compare(op, want string) (*query, error) {
 	} else if n, ok := decimal.Parse(want); ok {
 		q.number = &n
 	}
-	if at, ok := parseDate(q.want, time.UTC); ok {
+	if at, ok := text.ParseDate(q.want, time.UTC); ok {
 		q.date = &at
-	} else if at, ok := parseTimeOfDay(q.want); ok {
+	} else if at, ok := text.ParseTimeOfDay(q.want); ok {
 		q.timeOfDay = &at
 	}
 	return q, nil
@@ -297,30 +298,30 @@ func (q *query) holds(v any) bool {
 	if q.op == "" {
 		return true
 	}
-	text, isText := v.(string)
+	found, isText := v.(string)
 	if !isText {
 		b, _ := json.Marshal(v) // it came out of JSON
-		text = string(b)
+		found = string(b)
 	}
 	if q.timeOfDay != nil && q.op != "contains" {
-		if at, ok := parseTimeOfDay(text); ok {
+		if at, ok := text.ParseTimeOfDay(found); ok {
 			return compared(q.op, at.Compare(*q.timeOfDay))
 		}
 	}
 	switch {
 	case q.op == "contains":
-		return containing(q.want)([]byte(text))
+		return containing(q.want)([]byte(found))
 	case q.number != nil:
 		// Protobuf's JSON has large numbers in quotes.
-		if n, ok := decimal.Parse(text); ok {
+		if n, ok := decimal.Parse(found); ok {
 			return compared(q.op, n.Compare(*q.number))
 		}
 	case q.date != nil:
-		if at, ok := parseDate(text, time.UTC); ok {
+		if at, ok := text.ParseDate(found, time.UTC); ok {
 			return compared(q.op, at.Compare(*q.date))
 		}
 	case isText || !q.quoted:
-		return compared(q.op, strings.Compare(text, q.want))
+		return compared(q.op, strings.Compare(found, q.want))
 	}
 	return q.op == "!=" // Values of different kinds have no order.
 }

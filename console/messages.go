@@ -256,27 +256,6 @@ func (v *visit) begin(all []partition, from string, back bool) (map[partition]in
 // leastTimestamp is the least number that counts as milliseconds since 1970. No log is as long.
 const leastTimestamp = 1e12
 
-var timeForms = []string{time.RFC3339Nano, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02"}
-
-// parseDate reads a date, with or without a time of day. A zone in the text overrides the argument.
-func parseDate(text string, zone *time.Location) (time.Time, bool) {
-	for _, form := range timeForms {
-		if t, err := time.ParseInLocation(form, text, zone); err == nil {
-			return t, true
-		}
-	}
-	return time.Time{}, false
-}
-
-func parseTimeOfDay(text string) (time.Time, bool) {
-	for _, form := range []string{"15:04:05", "15:04"} {
-		if t, err := time.Parse(form, text); err == nil {
-			return t, true
-		}
-	}
-	return time.Time{}, false
-}
-
 // inZone takes the zone that a browser sends with a typed time, such as Europe/Prague. An empty name is UTC.
 func inZone(now time.Time, name string) (time.Time, error) {
 	zone, err := time.LoadLocation(name)
@@ -286,20 +265,14 @@ func inZone(now time.Time, name string) (time.Time, error) {
 	return now.In(zone), nil
 }
 
-// parseTime reads a time as people write it, in the zone of now: also one of today, or how long ago.
+// parseTime is text.ParseTime, and also takes a number for milliseconds since 1970.
 func parseTime(typed string, now time.Time) (time.Time, error) {
 	typed = strings.TrimSpace(typed)
 	if ms, err := strconv.ParseInt(typed, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-	if d, ok := text.ParseDuration(strings.TrimPrefix(typed, "-")); ok {
-		return now.Add(-d), nil
-	}
-	if t, ok := parseDate(typed, now.Location()); ok {
-		return t, nil
-	}
-	if t, ok := parseTimeOfDay(typed); ok {
-		return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location()), nil
+	if at, ok := text.ParseTime(typed, now); ok {
+		return at, nil
 	}
 	return time.Time{}, errQuery
 }

@@ -1,10 +1,7 @@
 package offsetreset
 
 import (
-	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -67,17 +64,4 @@ func (t Target) In(log Log) (wanted, offset int64) {
 		return log.Committed, log.Committed
 	}
 	return wanted, min(max(wanted, log.Start), log.End)
-}
-
-// ParseAge reads a duration that may begin with days, as 1d12h.
-func ParseAge(text string) (time.Duration, error) {
-	days, rest, ok := strings.Cut(text, "d")
-	if !ok {
-		return time.ParseDuration(text)
-	}
-	n, err := strconv.ParseUint(days, 10, 16)
-	if err != nil {
-		return 0, err
-	}
-	return time.ParseDuration(fmt.Sprintf("%dh%s", 24*n, rest))
 }

@@ -68,7 +68,7 @@ func newChartCheckCommand() *cobra.Command {
 	cmd.Flags().Int32Var(&next.dedicated, "dedicated-controllers", 0, "the number of nodes that are only controllers; they count neither as --controllers nor as --pods")
 	cmd.Flags().Int32Var(&next.pods, "pods", 0, "the number of all nodes")
 	cmd.Flags().StringVar(&next.protocol, "protocol", "", "the security protocol of the listeners")
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for a controller to respond")
+	cmd.Flags().Var(cli.DurationFlag(&timeout, 10*time.Second), "timeout", "how long to wait for a controller to respond")
 	cmd.MarkFlagsOneRequired("pods")
 	cmd.MarkFlagsRequiredTogether("controllers", "pods", "protocol")
 	return cmd

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 )
@@ -88,7 +89,7 @@ func (r *chartRestore) checkNotRepeated(cmd *cobra.Command, url string) error {
 	if err != nil || r.drill {
 		return err
 	}
-	if at, err := time.Parse(time.RFC3339, r.at); err != nil || at.After(time.Now()) {
+	if at, ok := text.ParseTimeWithZone(r.at); !ok || at.After(time.Now()) {
 		return fmt.Errorf("--at %s is in the future, so it would select another restore point each time", r.at)
 	}
 	newest, err := node.ChooseRestorePoint(cmd.Context(), bucket, r.cluster, time.Time{})

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
 func newHealthCommand() *cobra.Command {
@@ -40,7 +42,7 @@ func newHealthCommand() *cobra.Command {
 		},
 	}
 	flags.register(cmd)
-	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for a response")
+	cmd.Flags().Var(cli.DurationFlag(&timeout, 2*time.Second), "timeout", "how long to wait for a response")
 	cmd.Flags().BoolVar(&live, "live", false, "ask /livez, which also passes while the node waits for a quorum; for Docker Swarm")
 	return cmd
 }

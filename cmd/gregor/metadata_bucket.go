@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -50,8 +51,8 @@ func onlyForBuckets(cmd *cobra.Command, from string) error {
 func (f *pointFlags) choose(cmd *cobra.Command, url string) (*node.RestorePoint, remote.Store, error) {
 	var at time.Time
 	if cmd.Flags().Changed("at") {
-		var err error
-		if at, err = time.Parse(time.RFC3339, f.at); err != nil {
+		var ok bool
+		if at, ok = text.ParseTimeWithZone(f.at); !ok {
 			return nil, nil, fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z or 2026-12-24T18:30:00+01:00", f.at)
 		}
 	}

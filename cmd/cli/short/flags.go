@@ -68,7 +68,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		p := cmd.PersistentFlags()
 		f.addConnectionFlags(cmd)
 		p.StringVarP(&f.output, "output", "o", "table", "table or json")
-		p.DurationVar(&f.timeout, "timeout", 10*time.Second, "how long to wait for each response")
+		p.Var(cli.DurationFlag(&f.timeout, 10*time.Second), "timeout", "how long to wait for each response")
 		cmd.SetOut(s.Out)
 		cmd.SetFlagErrorFunc(withHint)
 		f.addCompletions(cmd)

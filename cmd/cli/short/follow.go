@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/tokensource"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/link/source"
@@ -37,7 +36,7 @@ func newFollow(s *cli.Session) *cobra.Command {
 	}
 	f.addConnectionFlags(cmd)
 	f.addHTTPFlag(cmd)
-	cmd.PersistentFlags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long to wait for a response; a cutover adds its --patience")
+	cmd.PersistentFlags().Var(cli.DurationFlag(&f.timeout, 2*time.Minute), "timeout", "how long to wait for a response; a cutover adds its --patience")
 	cmd.AddCommand(f.newAdd(), f.newStatus(), f.newPause("pause", true), f.newPause("resume", false), f.newRate(), f.newUpdate(), f.newMoveGroup(),
 		f.newAcknowledge(), f.newSwitch(), f.newLateWrites(), f.newRemove())
 	for _, sub := range cmd.Commands() {
@@ -203,24 +202,12 @@ func (f *following) newRate() *cobra.Command {
 	}
 }
 
-var rateForm = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?(?:([kmg])(i?))?b?(?:/s)?$`)
-
-// parseRate reads bytes a second. MB is a million, MiB 2^20.
-func parseRate(text string) (int64, error) {
-	if m := rateForm.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text))); m != nil {
-		n, err := strconv.ParseFloat(m[1], 64)
-		base := 1000.0
-		if m[3] != "" {
-			base = 1024
-		}
-		if m[2] != "" {
-			n *= math.Pow(base, float64(1+strings.Index("kmg", m[2])))
-		}
-		if err == nil && (n == 0 || n >= 1 && n <= 1<<50) {
-			return int64(math.Round(n)), nil
-		}
+func parseRate(typed string) (int64, error) {
+	const highest = 1 << 50
+	if rate, ok := text.ParseRate(typed); ok && rate <= highest {
+		return rate, nil
 	}
-	return 0, fmt.Errorf("%q is no rate: write bytes a second as 500kB, 200MB or 1GiB, or 0 for no limit", text)
+	return 0, fmt.Errorf("%q is no rate: write bytes a second as 500kB, 200MB or 1GiB, or 0 for no limit", typed)
 }
 
 func (f *following) newUpdate() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/link/follow"
 )
@@ -49,7 +50,7 @@ func (f *following) newSwitch() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&req.Wait, "wait", false, "begin although the source was written to in the last minute: you have disconnected its clients")
 	cmd.Flags().BoolVar(&req.Now, "now", false, "cut over although the source is down; records that were not mirrored are lost")
-	cmd.Flags().DurationVar(&timeout, "patience", follow.DefaultPatience, "the timeout: how long clients may wait before the cutover is cancelled")
+	cmd.Flags().Var(cli.DurationFlag(&timeout, follow.DefaultPatience), "patience", "the timeout: how long clients may wait before the cutover is cancelled")
 	cmd.Flags().BoolVar(&req.Cancel, "cancel", false, "stop the cutover that is in progress, and send the source's clients back")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "wait")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "now")

@@ -232,18 +232,3 @@ func TestSecretsInTheClearAreWarnedOf(t *testing.T) {
 		}
 	}
 }
-
-func FuzzParseRate(f *testing.F) {
-	for _, seed := range []string{"0", "200MB", "1.5 GiB/s", "0.1", "-1", "9999999999999999999g"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		rate, err := parseRate(text)
-		if err != nil {
-			return
-		}
-		if again, err := parseRate(fmt.Sprint(rate)); rate < 0 || err != nil || again != rate {
-			t.Errorf("%q is %d, and then %d, %v", text, rate, again, err)
-		}
-	})
-}

@@ -35,18 +35,24 @@ func parsePlace(typed string, now time.Time) (place, error) {
 		}
 		return place{Kind: offsetreset.Offset, N: n}, nil
 	}
-	if ago, err := offsetreset.ParseAge(typed); err == nil && ago >= 0 {
-		return place{Kind: offsetreset.Time, At: now.Add(-ago)}, nil
+	at, ok := text.ParseTime(typed, now)
+	if !ok {
+		return place{}, fmt.Errorf("%q is no place in a log: it is %s", typed, places)
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text.NormalizeTime(typed), now.Location()); err == nil {
-			if zone := os.Getenv("TZ"); layout != time.RFC3339 && isUnknownZone(zone, now.Location()) {
-				return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
-			}
-			return place{Kind: offsetreset.Time, At: t}, nil
-		}
+	if zone := os.Getenv("TZ"); isUnknownZone(zone, now.Location()) && dependsOnZone(typed, now) {
+		return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
 	}
-	return place{}, fmt.Errorf("%q is no place in a log: it is %s", typed, places)
+	if _, ofToday := text.ParseTimeOfDay(strings.TrimSpace(typed)); ofToday && at.After(now) {
+		// It may mean yesterday, and a purge or a reset to the future would pass all records.
+		return place{}, fmt.Errorf("%q is later today; add the date, such as %s", typed, at.AddDate(0, 0, -1).Format("2006-01-02T15:04:05"))
+	}
+	return place{Kind: offsetreset.Time, At: at}, nil
+}
+
+func dependsOnZone(typed string, now time.Time) bool {
+	inUTC, _ := text.ParseTime(typed, now.UTC())
+	elsewhere, _ := text.ParseTime(typed, now.In(time.FixedZone("", 3600)))
+	return !inUTC.Equal(elsewhere)
 }
 
 // isUnknownZone says that Go has silently taken UTC in place of the zone in TZ.

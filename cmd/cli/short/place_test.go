@@ -14,6 +14,8 @@ func TestParsePlace(t *testing.T) {
 		"start": {Kind: offsetreset.Earliest}, "end": {Kind: offsetreset.Latest}, "42": {Kind: offsetreset.Offset, N: 42}, "0": {Kind: offsetreset.Offset},
 		"-5": {Kind: offsetreset.BeforeEnd, N: 5}, "10m": {Kind: offsetreset.Time, At: now.Add(-10 * time.Minute)},
 		"1d": {Kind: offsetreset.Time, At: now.Add(-24 * time.Hour)}, "2d12h": {Kind: offsetreset.Time, At: now.Add(-60 * time.Hour)},
+		"30min": {Kind: offsetreset.Time, At: now.Add(-30 * time.Minute)}, "-1d": {Kind: offsetreset.Time, At: now.Add(-24 * time.Hour)},
+		"07:08":               {Kind: offsetreset.Time, At: now.Truncate(time.Minute)},
 		"2030-01-02T03:04:05": {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)},
 		"2030-01-02 03:04":    {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 0, 0, time.UTC)},
 		"2030-01-02":          {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
@@ -22,7 +24,7 @@ func TestParsePlace(t *testing.T) {
 			t.Errorf("%s is %+v (%v), want %+v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "earliest", "-10m", "1.5", "d", "-1d", "1d2", "999999d", "yesterday"} {
+	for _, text := range []string{"", "earliest", "07:09", "1.5", "d", "1d2", "999999d", "yesterday"} {
 		if got, err := parsePlace(text, now); err == nil {
 			t.Errorf("%q is %+v, want an error", text, got)
 		}

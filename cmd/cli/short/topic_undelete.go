@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
@@ -28,10 +29,10 @@ func newTopicUndelete(f *flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := map[string]any{"topic": args[0], "as": as}
 			if at != "" {
-				if _, err := time.Parse(time.RFC3339, at); err != nil {
+				if _, ok := text.ParseTimeWithZone(at); !ok {
 					return fmt.Errorf("--at %q is not a time with a zone, such as 2026-12-24T17:30:00Z", at)
 				}
-				req["at"] = at
+				req["at"] = text.NormalizeTime(at)
 			}
 			if point != "" {
 				req["point"] = point

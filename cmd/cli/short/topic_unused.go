@@ -6,14 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // listUnused fails if a broker is missing, and then lists no topic, so that a script cannot delete a topic that is in use.
 func (f *flags) listUnused(cmd *cobra.Command, age string) error {
-	period, err := offsetreset.ParseAge(age)
-	if err != nil || period <= 0 {
+	period, ok := text.ParseDuration(age)
+	if !ok || period <= 0 {
 		return fmt.Errorf("--unused %q: it is a period such as 7d or 12h", age)
 	}
 	var report clients.TopicReport
@@ -36,7 +36,7 @@ func (f *flags) listUnused(cmd *cobra.Command, age string) error {
 		}
 	}
 	report.Topics = unused
-	err = f.print(cmd.OutOrStdout(), report, lines)
+	err := f.print(cmd.OutOrStdout(), report, lines)
 	observed := "Reads were observed for " + roughAge(report.ObservedMs) + ", since the last start of a broker."
 	if report.ObservedMs < period.Milliseconds() {
 		observed = "warning: " + observed + " That is less than " + age + ", so earlier readers that commit no offsets are unknown."

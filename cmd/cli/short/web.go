@@ -38,7 +38,7 @@ func Poster(s *cli.Session, cmd *cobra.Command, kind cli.WebCommand, timeout tim
 	f := &webClient{flags: &flags{session: s, output: "table"}, command: kind, afterSilence: "The cluster may have carried the command out"}
 	f.addConnectionFlags(cmd)
 	f.addHTTPFlag(cmd)
-	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, "how long to wait for the response")
+	cmd.Flags().Var(cli.DurationFlag(&f.timeout, timeout), "timeout", "how long to wait for the response")
 	return func(path string, result any) error {
 		if err := f.open(cmd.Context()); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	snapshot "github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -46,22 +47,15 @@ func (p *Point) shortfallOf(hasTopic func(metadata.ID) bool, end func(Cut) int64
 
 // String is empty if the cluster lacks nothing.
 func (s shortfall) String() string {
+	const mostNamed = 10
 	var parts []string
 	if len(s.unknown) > 0 {
-		parts = append(parts, "the topics "+someOf(s.unknown))
+		parts = append(parts, "the topics "+text.List(s.unknown, mostNamed))
 	}
 	if len(s.shorter) > 0 {
-		parts = append(parts, fmt.Sprintf("about %d records of %s", s.records, someOf(s.shorter)))
+		parts = append(parts, fmt.Sprintf("about %d records of %s", s.records, text.List(s.shorter, mostNamed)))
 	}
 	return strings.Join(parts, ", and ")
-}
-
-func someOf(topics []string) string {
-	const shown = 10
-	if len(topics) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
-	}
-	return strings.Join(topics, ", ")
 }
 
 // newestOf returns the newest usable one of some restore points, or nil.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // chart is a curve as a page draws it, in a box of 180 by 30.
@@ -111,7 +112,7 @@ func amountOf(m curves.Measure, value float32) string {
 	case m == curves.Lag, m == curves.LinkLag:
 		return number(int64(value))
 	case m != curves.RecordsIn:
-		return byteSize(int64(value)) + "/s"
+		return text.Size(int64(value)) + "/s"
 	case value > 0 && value < 10:
 		return strconv.FormatFloat(float64(value), 'f', 1, 32) + "/s"
 	}

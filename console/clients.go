@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // clientReport names on the page what the report lacks.
@@ -232,7 +233,7 @@ func showTopicClients(v *visit) (*view, error) {
 	}}, nil
 }
 
-func byteRate(rate float64) string { return byteSize(int64(rate)) + "/s" }
+func byteRate(rate float64) string { return text.Size(int64(rate)) + "/s" }
 
 func countRate(rate float64) string {
 	if rate >= 10 {

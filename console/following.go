@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -124,7 +125,7 @@ func switchSteps(s *follow.Status) []switchStep {
 		case s.State != metadata.LinkOwn:
 			steps[i].Status = status{Level: "warn", Text: "Under way"}
 		case s.Strays > 0:
-			steps[i].Status = status{Level: "bad", Text: plural(s.Strays, "stray", "strays")}
+			steps[i].Status = status{Level: "bad", Text: text.Count(s.Strays, "stray")}
 		default:
 			steps[i].Status = status{Level: "ok", Text: "None found"}
 		}

@@ -10,26 +10,23 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // functions are what templates call.
 var functions = template.FuncMap{
-	"asset": assetURL, "num": number[int64], "count": number[int], "bytes": byteSize, "date": date, "stamp": stamp, "ago": ago, "ids": ids,
-	"bar": newProgressBar, "plural": plural, "signed": signed, "percent": percent, "dict": dict, "words": words, "has": slices.Contains[[]string],
+	"asset": assetURL, "num": number[int64], "count": number[int], "bytes": text.Size, "date": date, "stamp": stamp, "ago": ago, "ids": ids,
+	"bar": newProgressBar, "plural": english.Plural, "signed": signed, "percent": percent, "dict": dict, "words": words, "has": slices.Contains[[]string],
 	"byteRate": byteRate, "countRate": countRate, "lastSeen": lastSeen, "clientURL": clientURL, "hasManual": hasManual,
 }
 
 // number groups digits: 12,345,678.
 func number[T int | int32 | int64](n T) string {
-	s := strconv.FormatInt(int64(n), 10)
-	sign := ""
-	if n < 0 {
-		sign, s = "−", s[1:]
-	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return sign + s
+	return strings.Replace(humanize.Comma(int64(n)), "-", "−", 1)
 }
 
 // signed is a number of which one sees that it is a difference.
@@ -38,33 +35,6 @@ func signed(n int64) string {
 		return "+" + number(n)
 	}
 	return number(n)
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return number(n) + " " + many
-}
-
-// byteSize has three digits at most and a unit: 1.23 GB would say more than anybody reads.
-func byteSize(n int64) string {
-	if n < 0 {
-		return "unknown"
-	}
-	const step = 1000
-	if n < step {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	f, unit := float64(n), 0
-	for f >= step && unit < 5 {
-		f, unit = f/step, unit+1
-	}
-	digits := 0
-	if f < 10 {
-		digits = 1
-	}
-	return strconv.FormatFloat(f, 'f', digits, 64) + " " + []string{"B", "kB", "MB", "GB", "TB", "PB"}[unit]
 }
 
 func date(t time.Time) string {
@@ -97,14 +67,7 @@ func ids(all []int32) string {
 	if len(all) == 0 {
 		return "none"
 	}
-	var out strings.Builder
-	for i, id := range all {
-		if i > 0 {
-			out.WriteString(", ")
-		}
-		out.WriteString(strconv.Itoa(int(id)))
-	}
-	return out.String()
+	return text.Join(all, ", ")
 }
 
 func percent(part, whole int64) int64 {

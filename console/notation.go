@@ -21,7 +21,7 @@ func (s setting) Readable() (readable string) {
 	case text.IsDuration(s.Name) && n <= math.MaxInt64/int64(time.Millisecond):
 		readable = ago(time.Duration(n) * time.Millisecond)
 	case text.IsSize(s.Name):
-		readable = byteSize(n)
+		readable = text.Size(n)
 	}
 	if readable != "" && text.PlainValue(s.Name, readable) != s.Value {
 		return "about " + readable

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -342,7 +343,7 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []rec
 				records[i].transaction = outcome
 			}
 			if errors.Is(err, protocol.ErrTooLarge) {
-				s.v.notice("Offsets %d to %d of %s-%d are left out: together they decompress to more than %s. Read them with gregor consume.", batch.BaseOffset(), batch.LastOffset(), t.Topic, t.ID, byteSize(int64(mostUnpacked)))
+				s.v.notice("Offsets %d to %d of %s-%d are left out: together they decompress to more than %s. Read them with gregor consume.", batch.BaseOffset(), batch.LastOffset(), t.Topic, t.ID, text.Size(int64(mostUnpacked)))
 				t.tooLarge = append(t.tooLarge, span{batch.BaseOffset(), batch.LastOffset() + 1})
 				err = nil
 			}

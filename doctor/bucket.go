@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
@@ -53,7 +54,7 @@ func (e *exam) checkBucket(ctx context.Context) {
 			detail("A restore would lose all that was written since. The uploads fail, or take longer than remote.backup.interval.ms.").
 			cureBy("For the reason, run:", command("tier backup", ""))
 	case state.Behind > 0:
-		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", diagnosis.Count(state.Behind, "partition")).
+		e.report(diagnosis.Warning, "backup", "The newest restore point has an older state of %s", text.Count(state.Behind, "partition")).
 			detail("%s", uploads).cureBy("To list them, run:", command("tier ls", ""))
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The kinds of the checks that have several findings. The kind of a client's error is the error's name, and the default is the check.
@@ -120,15 +120,15 @@ func (f *finding) nameClientsOf(symptoms []*finding) {
 	if len(f.clients) > 0 || len(clients) == 0 {
 		return
 	}
-	sentence := "Clients: " + diagnosis.List(clients) + "."
-	f.Detail = diagnosis.Sentences(f.Detail, sentence)
+	sentence := "Clients: " + text.Few(clients) + "."
+	f.Detail = text.Sentences(f.Detail, sentence)
 	if f.Brief != "" {
-		f.Brief = diagnosis.Sentences(f.Brief, sentence)
+		f.Brief = text.Sentences(f.Brief, sentence)
 	}
 }
 
 func (f *finding) followFrom(cause *finding) {
 	f.CausedBy = cause.ID
 	f.SetCure(cause.Steps()...)
-	f.Detail = diagnosis.Sentences(f.Detail, "Probable cause: "+cause.Summary+".")
+	f.Detail = text.Sentences(f.Detail, "Probable cause: "+cause.Summary+".")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/replication"
 )
 
@@ -197,7 +198,7 @@ func (e *exam) reportIncidents(s *incidentSum, meant string) (f *finding) {
 	f.Detail, f.Brief = before+s.facts()+after, before+s.briefFacts()+after
 	if message != "" {
 		f.Detail += " Message: " + message
-		f.Brief = diagnosis.Sentences("Reason: "+message, f.Brief)
+		f.Brief = text.Sentences("Reason: "+message, f.Brief)
 	}
 	return f
 }
@@ -240,7 +241,7 @@ func (s *incidentSum) subject() string {
 }
 
 func (s *incidentSum) facts() string {
-	return s.howOften(" on "+numbered("broker", s.brokers)) + s.who() + labeled("Requests", diagnosis.List(s.requests))
+	return s.howOften(" on "+numbered("broker", s.brokers)) + s.who() + labeled("Requests", text.Few(s.requests))
 }
 
 // briefFacts leaves out the brokers and the requests.
@@ -255,7 +256,7 @@ func (s *incidentSum) howOften(where string) string {
 	if s.count > 1 {
 		when = "last " + when
 	}
-	return fmt.Sprintf("%s%s, %s.", diagnosis.Count(s.count, unit), where, when)
+	return fmt.Sprintf("%s%s, %s.", text.Count(s.count, unit), where, when)
 }
 
 func (s *incidentSum) who() string {
@@ -263,7 +264,7 @@ func (s *incidentSum) who() string {
 	if principal == auth.Anonymous.String() && !strings.HasSuffix(s.Kind, "_AUTHORIZATION_FAILED") {
 		principal = ""
 	}
-	return labeled("Principal", principal) + labeled("Clients", diagnosis.List(s.clients))
+	return labeled("Principal", principal) + labeled("Clients", text.Few(s.clients))
 }
 
 func labeled(label, text string) string {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -41,7 +42,7 @@ func (e *exam) checkBrokers(context.Context) {
 		switch {
 		case b.Fenced:
 			e.report(diagnosis.Error, "broker-down", "Broker %d is down", b.ID).
-				detail("%s It has %s.", e.whyFenced(b), diagnosis.Count(e.img.ReplicaCount(b.ID), "replica")).
+				detail("%s It has %s.", e.whyFenced(b), text.Count(e.img.ReplicaCount(b.ID), "replica")).
 				cure("Read the end of its log, and start the broker. If it will not return, see docs/emergencies/replace-node.md")
 			continue
 		case b.ShuttingDown:
@@ -100,7 +101,7 @@ func (e *exam) checkBalancer(ctx context.Context) {
 	if len(status.Obstacles) > 0 && !slices.ContainsFunc(e.img.Brokers(), func(b *metadata.Broker) bool { return b.Fenced }) {
 		// Without a drain, the usual cause is a disk that fills up, which has its own finding.
 		drains := slices.ContainsFunc(e.img.Brokers(), func(b *metadata.Broker) bool { return b.Mode == metadata.ModeDrain })
-		e.report(warningIf(drains), "balancer", "The balancer cannot move %s", diagnosis.Count(status.Blocked, "replica")).
+		e.report(warningIf(drains), "balancer", "The balancer cannot move %s", text.Count(status.Blocked, "replica")).
 			detail("%s", status.Obstacles[0].Message).cureBy("For all reasons, run:", command("balance status", ""))
 	}
 }
@@ -111,7 +112,7 @@ func (e *exam) checkHolds(ctx context.Context) {
 		if h.InISR > 0 {
 			cure = "Check that its log cleaner is enabled and has not failed."
 		}
-		e.report(diagnosis.Warning, "compaction", "Broker %d holds back tombstones in %s", h.Broker, diagnosis.Count(h.Partitions, "partition")).
+		e.report(diagnosis.Warning, "compaction", "Broker %d holds back tombstones in %s", h.Broker, text.Count(h.Partitions, "partition")).
 			detail("Tombstones and transaction markers stay until it has compacted them.").cure("%s See docs/reference/compaction.md", cure)
 	}
 }

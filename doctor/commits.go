@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
@@ -21,7 +22,7 @@ func (g *groupExam) checkCommits(bounds map[lag.Position]lag.Unread) {
 		}
 	}
 	if topics != nil && g.activeFor() > stillNoted {
-		g.reportGroup(diagnosis.Note, "group-offsets", topics, "has committed no offset for %s, although there are records", diagnosis.List(topics)).
+		g.reportGroup(diagnosis.Note, "group-offsets", topics, "has committed no offset for %s, although there are records", text.Few(topics)).
 			ofKind(kindNoCommits).
 			detail("The application does not commit, fails at its first records, or has skipped the records with auto.offset.reset=latest.").
 			cure("Check enable.auto.commit and auto.offset.reset. " + noValidOffset)

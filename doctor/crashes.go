@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/doctor/grouplog"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func crashed(departure diagnosis.GroupEvent) bool {
@@ -24,7 +25,7 @@ func (g *groupExam) reportCrashes(series []diagnosis.GroupEvent, continues bool)
 	}
 	g.reportGroup(warningIf(continues), "group-crashing", nil, summary, clientAt(last.Client, last.Host)).
 		detail("A member was replaced after a crash %s in %v, the last %v ago. Its process ended without leaving the group, as after an out-of-memory kill.",
-			diagnosis.Count(len(crashes), "time"), rounded(g.now.Sub(first.Time)), rounded(g.now.Sub(last.Time))).
+			text.Count(len(crashes), "time"), rounded(g.now.Sub(first.Time)), rounded(g.now.Sub(last.Time))).
 		cureBy("Read the application's log and exit status on that host. For the history, run:", command("group describe", g.Group))
 }
 
@@ -57,7 +58,7 @@ func (g *groupExam) checkPoisonRecord() {
 	// A command that is ready to run would probably skip a healthy record.
 	g.reportGroup(diagnosis.Warning, "group-poison-record", topics, "has a probable poison record in one of %d partitions", len(suspects)).
 		detail("At least %d owners in a row have crashed or were evicted at the committed offsets %s. "+causeMayBeLater,
-			suspects[len(suspects)-1].Count, diagnosis.List(places)).
+			suspects[len(suspects)-1].Count, text.Few(places)).
 		cureBy(cureShowRecords, show).
 		cureBy("Do the same for the other partitions. When you have found the record, "+cureSkipRecord, g.skipTo("TOPIC:PARTITION", "NEXT_OFFSET"))
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -17,7 +18,7 @@ func (e *exam) reportCreation(s *incidentSum, meant string, wasDeleted bool) *fi
 	switch {
 	case wasDeleted && s.detail == metadata.FormatID(t.ID): // with another id, the automatically created topic is the deleted one
 		f := e.report(diagnosis.Note, "recreated-topic", "A deleted topic came back with default settings%s", s.subject()).filtered().
-			detail("A running client has created it automatically, with %s. %s", diagnosis.Count(len(t.Partitions), "partition"), s.facts()).
+			detail("A running client has created it automatically, with %s. %s", text.Count(len(t.Partitions), "partition"), s.facts()).
 			cure("Stop the clients before you delete the topic or create it again, and " + preventIt)
 		f.Occurrences = s.count
 		return f

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metrics"
 )
@@ -145,13 +146,13 @@ func (g *groupExam) checkSubscriptions() {
 	if i := slices.IndexFunc(g.roster.Members, func(m group.RosterMember) bool { return !slices.Equal(m.Subscribed, first.Subscribed) }); i >= 0 {
 		other := g.roster.Members[i]
 		g.reportGroup(diagnosis.Note, "group-subscriptions", g.roster.Topics, "has members that subscribe to different topics").
-			detail("%s reads %s, and %s reads %s.", clientAt(first.Client.ID, first.Client.Host), diagnosis.List(first.Subscribed),
-				clientAt(other.Client.ID, other.Client.Host), diagnosis.List(other.Subscribed)).
+			detail("%s reads %s, and %s reads %s.", clientAt(first.Client.ID, first.Client.Host), text.Few(first.Subscribed),
+				clientAt(other.Client.ID, other.Client.Host), text.Few(other.Subscribed)).
 			cure(ownGroups)
 	} else if others := g.members(func(m group.RosterMember) bool { return firstWord(m.Client.ID) != firstWord(first.Client.ID) }); len(others) > 0 {
 		g.reportGroup(diagnosis.Note, "group-subscriptions", g.roster.Topics, "has members whose client ids look like different applications").
 			detail("%s and %s share the partitions of %s, so each gets only a part of the records.",
-				clientAt(first.Client.ID, first.Client.Host), others[0], diagnosis.List(g.roster.Topics)).
+				clientAt(first.Client.ID, first.Client.Host), others[0], text.Few(g.roster.Topics)).
 			cure(ownGroups)
 	}
 	if idle := g.members(func(m group.RosterMember) bool { return len(m.Assigned) == 0 }); len(idle) > 0 {
@@ -160,8 +161,8 @@ func (g *groupExam) checkSubscriptions() {
 			topic = g.roster.Topics[0]
 		}
 		g.reportGroup(diagnosis.Note, "group-idle-members", g.roster.Topics, "has %s for %s, and assigns nothing to %s",
-			diagnosis.Count(g.Members, "member"), diagnosis.Count(partitions, "partition"), diagnosis.List(idle)).
-			detail("Only one member of a group reads each partition. Topics: %s.", diagnosis.List(g.roster.Topics)).
+			text.Count(g.Members, "member"), text.Count(partitions, "partition"), text.Few(idle)).
+			detail("Only one member of a group reads each partition. Topics: %s.", text.Few(g.roster.Topics)).
 			cureBy("Idle members only stand by. To give each member a partition, run:", command("topic alter", topic, "--partitions", g.Members))
 	}
 }

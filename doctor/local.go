@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -129,7 +130,7 @@ func (e *exam) checkMetrics(context.Context) {
 	}
 	for dir, uncleanable := range e.Logs.CleanerStats().Uncleanable {
 		if uncleanable.Logs > 0 {
-			e.report(diagnosis.Warning, "compaction", "Broker %d cannot compact %s in %s", e.NodeID, diagnosis.Count(uncleanable.Logs, "partition"), dir).
+			e.report(diagnosis.Warning, "compaction", "Broker %d cannot compact %s in %s", e.NodeID, text.Count(uncleanable.Logs, "partition"), dir).
 				cure("Search the broker's log for the cleaner's error. See docs/metrics.md#log-cleaner")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -39,8 +40,8 @@ func (a *affected) report(e *exam, severity diagnosis.Severity, check, summary, 
 
 func (a *affected) reportWith(e *exam, severity diagnosis.Severity, check, summary string, cure diagnosis.Step) {
 	if len(a.topics) > 0 {
-		f := e.report(severity, check, summary, diagnosis.Count(len(a.topics), "partition")).filtered().
-			detail("Topics: %s. For example, %s.%s", diagnosis.List(a.topics), a.example, a.progress)
+		f := e.report(severity, check, summary, text.Count(len(a.topics), "partition")).filtered().
+			detail("Topics: %s. For example, %s.%s", text.Few(a.topics), a.example, a.progress)
 		f.SetCure(cure)
 		topics := slices.Compact(slices.Clone(a.topics))
 		f.Topics = topics[:min(len(topics), mostTopics)]

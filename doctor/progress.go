@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // rareCommits is longer than sinks usually wait between two commits.
@@ -44,7 +45,7 @@ func (g *groupExam) checkProgress() {
 		g.reportStuck(g.behind[stuck])
 	case g.Members == 0 && !assigns:
 		f := g.reportGroup(warningIf(g.shouldRun()), "group-no-members", topics,
-			"has no members, and a lag of %d in %s", total, diagnosis.List(topics)).
+			"has no members, and a lag of %d in %s", total, text.Few(topics)).
 			cureBy("Start the consumers. If the group is no longer needed, run:", command("group delete", g.Group))
 		if departure.Event != "" {
 			f.detail("The last member was %s, until %v ago (%s).", clientAt(departure.Client, departure.Host), rounded(g.now.Sub(departure.Time)), departure.Cause())
@@ -93,7 +94,7 @@ func (g *groupExam) reportBehind(topics []string, total int64) {
 			command("consume", worst.Topic, "-p", worst.Partition, "--from", max(worst.Offset, worst.logStart), "-n 10 -o json"))
 	case g.Members >= partitions:
 		f.cure("Make the consumers faster, or add partitions: %s has only %d, for %s. See docs/consumer-groups.md#consumer-lag",
-			worst.Topic, partitions, diagnosis.Count(g.Members, "consumer"))
+			worst.Topic, partitions, text.Count(g.Members, "consumer"))
 	default:
 		f.cure("Make the consumers faster, or run up to %d of them, one for each partition of %s. See docs/consumer-groups.md#consumer-lag", partitions, worst.Topic)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -179,7 +180,7 @@ func (g *groupExam) checkSlowRebalance() {
 	took := g.now.Sub(g.rebalancingSince)
 	awaited := g.members(func(m group.RosterMember) bool { return m.Awaited })
 	if !g.rebalancingSince.IsZero() && took > slowRebalance && len(awaited) > 0 {
-		g.reportGroup(warningIf(took > time.Minute), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), diagnosis.List(awaited)).
+		g.reportGroup(warningIf(took > time.Minute), "group-rebalancing", nil, "has been rebalancing for %v, and waits for %s", rounded(took), text.Few(awaited)).
 			ofKind(kindSlowRebalance).
 			detail("A member rejoins only when the application polls. This member is busy, blocked or dead.").
 			cure("Restart that member, or let it poll more often. " + seeRebalances)

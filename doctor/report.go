@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -31,7 +32,7 @@ func reportOf(found []*finding) *diagnosis.Report {
 	for _, check := range slices.Sorted(maps.Keys(counts)) {
 		if more := counts[check] - findingsPerCheck; more > 0 {
 			report.Unchecked = append(report.Unchecked,
-				fmt.Sprintf("%s of the check %s: a report lists only the worst %d.", diagnosis.Count(more, "more finding"), check, findingsPerCheck))
+				fmt.Sprintf("%s of the check %s: a report lists only the worst %d.", text.Count(more, "more finding"), check, findingsPerCheck))
 		}
 	}
 	return report

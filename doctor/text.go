@@ -8,14 +8,15 @@ import (
 	"unicode"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // quoted makes one word of a user's name for something, also for a shell.
-func quoted(name string) string { return diagnosis.ShellWord(diagnosis.Clip(name)) }
+func quoted(name string) string { return text.ShellWord(text.Clip(name)) }
 
 // command is a command of gregor. The operand is a user's name for something, and may be empty. The options must be quoted.
 func command(name, operand string, options ...any) diagnosis.Command {
-	return diagnosis.Command{Name: name, Operand: diagnosis.Clip(operand), Options: strings.TrimSpace(fmt.Sprintln(options...))}
+	return diagnosis.Command{Name: name, Operand: text.Clip(operand), Options: strings.TrimSpace(fmt.Sprintln(options...))}
 }
 
 func clientAt(id, host string) string { return quoted(id) + " at " + strings.TrimPrefix(host, "/") }
@@ -25,7 +26,7 @@ func numbered(noun string, ids []int32) string {
 	if slices.ContainsFunc(ids, func(id int32) bool { return id != ids[0] }) {
 		noun += "s"
 	}
-	return noun + " " + diagnosis.List(ids)
+	return noun + " " + text.Few(ids)
 }
 
 func rounded(d time.Duration) time.Duration { return d.Round(time.Second) }

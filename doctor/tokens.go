@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -27,7 +28,7 @@ func (e *exam) checkTokenKeys(s secure.TokenStatus) {
 		severity, effect = diagnosis.Error, "The listener has no keys, and rejects all tokens."
 	}
 	e.report(severity, "token-keys", "Node %d cannot fetch the identity provider's keys for the listener %s", e.NodeID, s.Listener).
-		detail("%s Reason: %s", effect, diagnosis.Clip(s.KeysError.Error())).
+		detail("%s Reason: %s", effect, text.Clip(s.KeysError.Error())).
 		cure("Check the provider and sasl.oauthbearer.jwks.endpoint.url. The node keeps trying. See docs/single-sign-on.md#when-a-login-fails")
 }
 
@@ -50,7 +51,7 @@ func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 	if acls := e.img.ACLs().ForGroups(); len(acls) > 0 {
 		denies := slices.ContainsFunc(acls, func(a metadata.ACL) bool { return a.Permission == metadata.ACLDeny })
 		e.report(warningIf(denies), "acl-groups", "ACLs for groups have no effect on the listener %s of node %d", s.Listener, e.NodeID).
-			detail("The cluster has %s for groups, but this listener reads no groups from its tokens.", diagnosis.Count(len(acls), "ACL")).
+			detail("The cluster has %s for groups, but this listener reads no groups from its tokens.", text.Count(len(acls), "ACL")).
 			cure("Set %s, and restart the node. %s", usergroup.ClaimSetting, guide)
 	}
 }

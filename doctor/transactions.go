@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metrics"
 )
@@ -52,11 +53,11 @@ func (e *exam) checkTransactions(context.Context) {
 		id, age := quoted(tx.TransactionalID), e.Now().Sub(time.UnixMilli(tx.StartTimestamp))
 		e.report(warningIf(age > transactionLong), "open-transaction", "The transaction of %s has been open for %v, and blocks read_committed consumers", id, rounded(age)).
 			about(metadata.ACLTransactionalID, tx.TransactionalID, protected...).
-			detail("Topics: %s. Its state is %s, and its transaction.timeout.ms is %v.", diagnosis.List(topics), tx.State, time.Duration(tx.TimeoutMillis)*time.Millisecond).
+			detail("Topics: %s. Its state is %s, and its transaction.timeout.ms is %v.", text.Few(topics), tx.State, time.Duration(tx.TimeoutMillis)*time.Millisecond).
 			cureBy("Restart the producer. To abort the transaction, run:", command("kafka-transactions", "", "forceTerminateTransaction --transactionalId="+id))
 	}
 	if late := e.Partitions.ProducerStats(e.Now(), e.Config.Duration("transaction.max.timeout.ms")+metrics.LateTransactionMargin).Late; late > 0 {
-		e.report(diagnosis.Warning, "open-transaction", "A transaction may hang in %s that broker %d leads", diagnosis.Count(late, "partition"), e.NodeID).
+		e.report(diagnosis.Warning, "open-transaction", "A transaction may hang in %s that broker %d leads", text.Count(late, "partition"), e.NodeID).
 			ofKind(kindLateTransactions).cureBy("Run:", command("kafka-transactions", "", "find-hanging --broker-id", e.NodeID))
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -58,7 +58,7 @@ func (g *groupExam) checkUnassigned(bounds, unread map[lag.Position]lag.Unread) 
 		return
 	}
 	severity := warningIf(min(oldest, g.stableFor()) > metadataRefresh)
-	g.reportGroup(severity, "group-unassigned", slices.Compact(topics), "assigns %s to no member, with a lag of %d", diagnosis.List(partitions), records).
+	g.reportGroup(severity, "group-unassigned", slices.Compact(topics), "assigns %s to no member, with a lag of %d", text.Few(partitions), records).
 		detail("The group's leader assigns new partitions when it refreshes its metadata, by default within five minutes. "+
 			"Some libraries never do so for a topic to which the leader does not subscribe.").
 		cureBy("Restart one consumer, so that the group rebalances. To see the partitions, run:", command("group lag", g.Group))

@@ -3,9 +3,10 @@ package metadata
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Unregister decides to remove a broker that will not return: the broker is no longer
@@ -53,9 +54,5 @@ func (i *Image) partitionsDependingOn(id int32) (names []string) {
 
 // listPartitions writes a count and the first names, so that a message stays short.
 func listPartitions(names []string) string {
-	const most = 20
-	if len(names) > most {
-		return fmt.Sprintf("%d partitions: %s and %d more", len(names), strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return fmt.Sprintf("%d partition(s): %s", len(names), strings.Join(names, ", "))
+	return text.Count(len(names), "partition") + ": " + text.List(names, 20)
 }

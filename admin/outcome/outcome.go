@@ -5,10 +5,11 @@ package outcome
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Kind is the result of a change.
@@ -99,7 +100,7 @@ func (t *Tally) Err() error {
 	var sentences []string
 	for i, kind := range []Kind{Done, Unknown, Refused} {
 		if names := t.names[kind]; len(names) > 0 {
-			sentences = append(sentences, []string{"Applied", "Unknown", "Not applied"}[i]+": "+list(names)+".")
+			sentences = append(sentences, []string{"Applied", "Unknown", "Not applied"}[i]+": "+text.List(names, mostNamed)+".")
 		}
 	}
 	if len(sentences) > 1 {
@@ -108,10 +109,4 @@ func (t *Tally) Err() error {
 	return e
 }
 
-func list(names []string) string {
-	const most = 50
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+const mostNamed = 50

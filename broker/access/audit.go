@@ -2,14 +2,12 @@ package access
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/apiname"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -64,22 +62,9 @@ func (a *Authorizer) Audit(c Client, request string, q Question, d Decision, cou
 		line.Str("api", other)
 	}
 	if !d.Allowed && !c.Groups.IsZero() { // shows how the provider spells the groups
-		line.Str("groups", OneLine(diagnosis.Clip(strings.Join(c.Groups.Names(), ", "))))
+		line.Str("groups", text.OneLine(text.Clip(strings.Join(c.Groups.Names(), ", "))))
 	}
-	line.Msg(OneLine(fmt.Sprintf(
+	line.Msg(text.OneLine(fmt.Sprintf(
 		"Principal = %s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s with resourceRefCount = %d based on rule %s",
 		c.Principal, verdict, q.Operation, c.Host, auditNames[q.Type], q.Name, request, count, d)))
-}
-
-// OneLine escapes line ends and control characters, so that a name cannot write lines into a log.
-func OneLine(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		if unicode.IsGraphic(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return out.String()
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/apiname"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/loglimit"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -32,13 +32,13 @@ func changeTo[T any](action string, validateOnly bool, list []T, subject func(T)
 	}
 	c := &change{action: action, count: len(list)}
 	for _, item := range list[:min(len(list), mostLoggedSubjects)] {
-		c.subjects = append(c.subjects, diagnosis.Clip(subject(item)))
+		c.subjects = append(c.subjects, text.Clip(subject(item)))
 	}
 	return c
 }
 
 func changeOfOne(action string, subject any) *change {
-	return &change{action: action, subjects: []string{diagnosis.Clip(fmt.Sprint(subject))}, count: 1}
+	return &change{action: action, subjects: []string{text.Clip(fmt.Sprint(subject))}, count: 1}
 }
 
 func joined[T any](list []T, text func(T) string) string {
@@ -194,7 +194,7 @@ func (b *Broker) logChange(r *Request, resp kmsg.Response) {
 	}
 	var errs []string
 	for _, f := range findFailures(b.Cluster.Image(), resp) {
-		errs = append(errs, diagnosis.Clip(strings.Join(append([]string{f.Code}, f.About...), " ")))
+		errs = append(errs, text.Clip(strings.Join(append([]string{f.Code}, f.About...), " ")))
 	}
 	log := b.Log
 	if c.frequent || errs != nil {
@@ -211,7 +211,7 @@ func (c *change) log(log zerolog.Logger, r *Request) {
 	if more := c.count - len(c.subjects); more > 0 {
 		line.Int("more", more)
 	}
-	line.Str("principal", r.Conn.Principal).Str("from", r.Conn.RemoteHost).Str("client_id", diagnosis.Clip(r.Header.ClientID)).
+	line.Str("principal", r.Conn.Principal).Str("from", r.Conn.RemoteHost).Str("client_id", text.Clip(r.Header.ClientID)).
 		Str("request", apiname.Of(r.Header.Key)).Msg("a client asked to " + c.action)
 }
 

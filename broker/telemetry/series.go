@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -364,12 +365,12 @@ const kafkaPrefix = "org.apache.kafka."
 // sampleName turns the name of a client's metric into one for Prometheus. The prefix keeps
 // all of them apart from the broker's own.
 func sampleName(metric string) string {
-	return cut("kafka_client_"+plain(strings.TrimPrefix(metric, kafkaPrefix)), maxNameBytes)
+	return text.Cut("kafka_client_"+plain(strings.TrimPrefix(metric, kafkaPrefix)), maxNameBytes)
 }
 
 // labelName makes sure that a label is none of those that Prometheus keeps for itself.
 func labelName(name string) string {
-	name = cut(plain(name), maxNameBytes)
+	name = text.Cut(plain(name), maxNameBytes)
 	if name == "" || name[0] == '_' || name[0] >= '0' && name[0] <= '9' {
 		return "label_" + name
 	}
@@ -386,12 +387,4 @@ func plain(name string) string {
 	}, name)
 }
 
-func cleanValue(v string) string { return cut(strings.ToValidUTF8(v, "\uFFFD"), maxLabelBytes) }
-
-// cut shortens valid text to n bytes, without leaving half a character.
-func cut(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	return strings.ToValidUTF8(s[:n], "")
-}
+func cleanValue(v string) string { return text.Cut(strings.ToValidUTF8(v, "\uFFFD"), maxLabelBytes) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // probe is an attempt to use an address as a client would.
@@ -166,7 +167,7 @@ func (c *checkup) checkOneCluster(seeds []*probe, examined string) {
 	}
 	var parts []string
 	for _, id := range slices.Sorted(maps.Keys(byCluster)) {
-		parts = append(parts, fmt.Sprintf("Cluster %s: %s.", id, diagnosis.List(byCluster[id])))
+		parts = append(parts, fmt.Sprintf("Cluster %s: %s.", id, text.Few(byCluster[id])))
 	}
 	c.report.Add(diagnosis.Finding{
 		Check: "two-clusters", Severity: diagnosis.Error, Summary: fmt.Sprintf("The bootstrap servers belong to %d different clusters", len(byCluster)),

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Reader is a client that reads topics as Kafka's consumer does: it continues when a broker
@@ -349,14 +350,4 @@ func (r *Reader) CommitRecords(ctx context.Context, records []*kgo.Record) error
 }
 
 // Names are partitions in words, the first ones if there are many.
-func Names(parts []TopicPartition) string {
-	const most = 5
-	var names []string
-	for _, tp := range parts[:min(len(parts), most)] {
-		names = append(names, tp.String())
-	}
-	if len(parts) > most {
-		names = append(names, fmt.Sprintf("%d more", len(parts)-most))
-	}
-	return strings.Join(names, ", ")
-}
+func Names(parts []TopicPartition) string { return text.List(parts, 5) }

@@ -120,7 +120,7 @@ func TestExportOfAVolume(t *testing.T) {
 	if out, err := inContainer(os.Args[0], "export"); err == nil || !bytes.Contains(out, []byte("is a whole volume")) {
 		t.Errorf("without --to: %v: %s", err, out)
 	}
-	if out, err := inContainer(os.Args[0], "export", "--to", "export/kafka"); err != nil || !bytes.Contains(out, []byte("up to 0 bytes to link")) {
+	if out, err := inContainer(os.Args[0], "export", "--to", "export/kafka"); err != nil || !bytes.Contains(out, []byte("up to 0 B to link")) {
 		t.Errorf("with --to: %v: %s", err, out)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/broker/access"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // kafkaLayout writes lines as the log4j configuration of Kafka's brokers does:
@@ -26,7 +26,7 @@ func kafkaLayout(out io.Writer) io.Writer {
 // escapeMessage keeps an event on one line. zerolog quotes the other fields by itself.
 func escapeMessage(event map[string]any) error {
 	if message, ok := event[zerolog.MessageFieldName].(string); ok {
-		event[zerolog.MessageFieldName] = access.OneLine(message)
+		event[zerolog.MessageFieldName] = text.OneLine(message)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"sort"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -58,7 +59,7 @@ func (p *Plan) measure(chosen bool) error {
 		}
 		need[to] += m.Copied
 		if _, usable, err := (vfs.OS{}).Usage(above); err == nil && need[to] > usable {
-			problems = append(problems, fmt.Errorf("%s has room for %s, and %s would be copied there: a directory on the file system of %s needs hardly any", above, transfer.Bytes(usable), transfer.Bytes(need[to]), m.From))
+			problems = append(problems, fmt.Errorf("%s has room for %s, and %s would be copied there: a directory on the file system of %s needs hardly any", above, text.Size(usable), text.Size(need[to]), m.From))
 		}
 	}
 	return errors.Join(problems...)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -30,7 +31,7 @@ func (p *Plan) Report(w io.Writer) {
 			}
 			continue
 		}
-		say("%s -> %s: %s, %s with a second name, %s copied", m.From, m.To, transfer.Count(len(m.Logs.Logs), "replica"), transfer.Bytes(m.Linked), transfer.Bytes(m.Copied))
+		say("%s -> %s: %s, %s with a second name, %s copied", m.From, m.To, text.Count(len(m.Logs.Logs), "replica"), text.Size(m.Linked), text.Size(m.Copied))
 		if len(m.Logs.Left) > 0 {
 			say("  stay behind, as they are deleted, set aside, unfinished copies or no logs: %s", transfer.List(m.Logs.Left))
 		}
@@ -57,7 +58,7 @@ func (p *Plan) reportMetadata(say func(string, ...any)) {
 			configs++
 		}
 	}
-	say("  %s with %s, %s of brokers, groups and others", transfer.Count(len(s.Topics), "topic"), transfer.Count(partitions, "partition"), transfer.Count(configs, "configuration"))
-	say("  %s, %s, %s, %s", transfer.Count(len(s.Scram), "SCRAM credential"), transfer.Count(len(s.ACLs), "ACL"), transfer.Count(len(s.Quotas), "quota"), transfer.Count(len(s.Tokens), "delegation token"))
+	say("  %s with %s, %s of brokers, groups and others", text.Count(len(s.Topics), "topic"), text.Count(partitions, "partition"), text.Count(configs, "configuration"))
+	say("  %s, %s, %s, %s", text.Count(len(s.Scram), "SCRAM credential"), text.Count(len(s.ACLs), "ACL"), text.Count(len(s.Quotas), "quota"), text.Count(len(s.Tokens), "delegation token"))
 	say("  the metadata ends at offset %d, epoch %d", s.Position.End, s.Position.Epoch)
 }

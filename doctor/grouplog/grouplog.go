@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/loglimit"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -83,14 +84,14 @@ func New(now func() time.Time, log zerolog.Logger) *Log {
 // Record takes a change that the coordinator has committed.
 func (l *Log) Record(c group.Change) {
 	e := diagnosis.GroupEvent{
-		Time: l.now(), Event: string(c.Kind), Member: diagnosis.Clip(c.Member), Client: diagnosis.Clip(c.Client.ID),
-		Host: strings.TrimPrefix(c.Client.Host, "/"), Reason: diagnosis.Clip(c.Reason), Topic: c.Topic, Members: c.Members,
-		InstanceID: diagnosis.Clip(c.InstanceID), PollInterval: c.PollInterval,
+		Time: l.now(), Event: string(c.Kind), Member: text.Clip(c.Member), Client: text.Clip(c.Client.ID),
+		Host: strings.TrimPrefix(c.Client.Host, "/"), Reason: text.Clip(c.Reason), Topic: c.Topic, Members: c.Members,
+		InstanceID: text.Clip(c.InstanceID), PollInterval: c.PollInterval,
 	}
 	if !l.keep(c, &e) {
 		return
 	}
-	line := l.log.Info().Str("group", diagnosis.Clip(c.Group))
+	line := l.log.Info().Str("group", text.Clip(c.Group))
 	for _, field := range [][2]string{{"topic", e.Topic}, {"member", e.Member}, {"client_id", e.Client}, {"from", e.Host}, {"reason", e.Reason}} {
 		if field[1] != "" {
 			line.Str(field[0], field[1])
@@ -189,7 +190,7 @@ func (l *Log) sweep(now time.Time, coordinated map[string]*Trend) {
 	}
 	l.mu.Unlock()
 	for _, h := range storms {
-		l.log.Info().Str("group", diagnosis.Clip(h.group)).Interface("events", h.unloggedByEvent).
+		l.log.Info().Str("group", text.Clip(h.group)).Interface("events", h.unloggedByEvent).
 			Msg("a group had more events in the last minute; gregor group describe shows the newest")
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // trendSamples cover about a minute.
@@ -73,12 +73,12 @@ func (l *Log) Sample(groups []group.Progress, bounds map[lag.Position]lag.Unread
 		l.trends[g.Group] = next // frees the previous trend, so that the broker never holds two samples
 		l.mu.Unlock()
 		for _, topic := range slices.Sorted(maps.Keys(lost)) {
-			reason := "retention or DeleteRecords removed " + diagnosis.Count(lost[topic], "unread offset")
+			reason := "retention or DeleteRecords removed " + text.Count(lost[topic], "unread offset")
 			l.Record(group.Change{Kind: RecordsLost, Group: g.Group, Topic: topic, Reason: reason})
 		}
 		passed := previous.passedAfterLoss(g, bounds)
 		for _, topic := range slices.Sorted(maps.Keys(passed)) {
-			reason := "the group read or skipped " + diagnosis.Count(passed[topic], "offset") + " from the log's start to its next commit"
+			reason := "the group read or skipped " + text.Count(passed[topic], "offset") + " from the log's start to its next commit"
 			l.Record(group.Change{Kind: Resumed, Group: g.Group, Topic: topic, Reason: reason})
 		}
 	}

@@ -3,7 +3,7 @@ package clients
 import (
 	"slices"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // mostClientIDs limits the client ids of one application. Libraries number their ids, so an application that creates a producer for each
@@ -16,7 +16,7 @@ func (m *Meter) countClientID() {
 		return
 	}
 	if m.last.clientID == nil {
-		m.last.clientID = m.counter(act{UsesClientID, diagnosis.Clip(m.clientID)})
+		m.last.clientID = m.counter(act{UsesClientID, text.Clip(m.clientID)})
 	}
 	m.last.clientID.count++
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/apiname"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // ownCounters is the number of counters that every meter may have. Further counters come from Table.spareCounters.
@@ -99,7 +99,7 @@ func (m *Meter) Identify(user, clientID string) {
 // SetSoftware takes the first library that the client names.
 func (m *Meter) SetSoftware(nameAndVersion string) {
 	if m != nil && m.software == "" {
-		m.software = diagnosis.Clip(nameAndVersion)
+		m.software = text.Clip(nameAndVersion)
 		m.Add(Runs, m.software, 0)
 	}
 }
@@ -175,7 +175,7 @@ func (m *Meter) Use(verb Verb, id string) {
 	if c == nil {
 		c = m.counter(act{verb, strings.Clone(stem)})
 		if c.object == stem {
-			c.example = diagnosis.Clip(id)
+			c.example = text.Clip(id)
 		}
 	}
 	c.count++

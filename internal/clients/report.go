@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Path is the route that serves a Report. It takes the parameters application, user and topic.
@@ -181,5 +181,5 @@ func (t *Table) LargestHolder() (name, sentence string) {
 		return "", ""
 	}
 	return top.Name, fmt.Sprintf("The application %q (%s) holds %d of the %s of clients, from %s.",
-		top.Name, cmp.Or(top.User, "no principal"), most, diagnosis.Count(total, "connection"), diagnosis.List(top.Objects(Connects)))
+		top.Name, cmp.Or(top.User, "no principal"), most, text.Count(total, "connection"), text.Few(top.Objects(Connects)))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/internal/family"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Block has the findings about one application, and their symptoms in other applications, as the command and the console show them.
@@ -119,7 +120,7 @@ func (f Finding) ApplicationName() string {
 func (f Finding) owner() string { return cmp.Or(f.ApplicationName(), f.resource(), f.Application) }
 
 // resource is the name that says most about where a finding belongs.
-func (f Finding) resource() string { return cmp.Or(f.Group, f.TransactionalID, List(f.Topics)) }
+func (f Finding) resource() string { return cmp.Or(f.Group, f.TransactionalID, text.Few(f.Topics)) }
 
 // Introduces reports whether the summary names the owner of a block.
 func (f Finding) Introduces(name string) bool {

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Step is a part of a cure: a text, and the command that follows it, if any.
@@ -39,9 +41,9 @@ func (c *Command) String() string {
 	case c.Operand == "":
 		parts = []string{c.Options, c.Target}
 	case strings.HasPrefix(c.Operand, "-"):
-		parts = []string{c.Options, c.Target, "--", ShellWord(c.Operand)}
+		parts = []string{c.Options, c.Target, "--", text.ShellWord(c.Operand)}
 	default:
-		parts = []string{c.Options, ShellWord(c.Operand), c.Target}
+		parts = []string{c.Options, text.ShellWord(c.Operand), c.Target}
 	}
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
 	return strings.Join(append([]string{"gregor", c.Name}, parts...), " ")

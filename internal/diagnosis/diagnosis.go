@@ -4,10 +4,11 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The routes that serve a Report, the History of the group in the parameter "group", and a Node.
@@ -188,58 +189,9 @@ func (e GroupEvent) Cause() string { return strings.TrimSuffix(e.Event+": "+e.Re
 func (e GroupEvent) Details() string {
 	switch {
 	case e.Members > 0:
-		return fmt.Sprintf("%s after %v", Count(e.Members, "member"), time.Duration(e.DurationMs)*time.Millisecond)
+		return fmt.Sprintf("%s after %v", text.Count(e.Members, "member"), time.Duration(e.DurationMs)*time.Millisecond)
 	case e.Topic != "":
 		return e.Topic + ": " + e.Reason
 	}
 	return e.Reason
-}
-
-// Count writes "1 member" or "2 members".
-func Count[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// List writes the first few distinct items in order, and counts the rest.
-func List[T cmp.Ordered](items []T) string {
-	const most = 5
-	items = slices.Compact(slices.Sorted(slices.Values(items)))
-	var texts []string
-	for _, item := range items[:min(len(items), most)] {
-		texts = append(texts, fmt.Sprint(item))
-	}
-	if len(items) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), len(items)-most)
-	}
-	return strings.Join(texts, ", ")
-}
-
-// Sentences joins texts, of which the first may be empty or lack its period.
-func Sentences(first, second string) string {
-	if first == "" {
-		return second
-	}
-	return strings.TrimSuffix(first, ".") + ". " + second
-}
-
-// Clip returns a copy of a client's text that is short enough to keep and to log. Each topic name fits.
-func Clip(text string) string {
-	const most = 300
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "…"
-	}
-	return strings.Clone(text)
-}
-
-var plainWord = regexp.MustCompile(`^[\w/][\w.:@/=,+-]*$`)
-
-// ShellWord quotes a text unless a shell takes it as it is.
-func ShellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

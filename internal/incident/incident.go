@@ -11,8 +11,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/loglimit"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // The kinds of incidents besides the names of Kafka's errors.
@@ -74,7 +74,7 @@ var quotedValue = regexp.MustCompile(`"(\\.|[^"\\])*"?`)
 
 // TokenCauseOf returns the reason for a token's rejection without the quoted values, with which a client could make any number of entries.
 func TokenCauseOf(reason string) string {
-	return diagnosis.Clip(quotedValue.ReplaceAllString(reason, ""))
+	return text.Clip(quotedValue.ReplaceAllString(reason, ""))
 }
 
 // About names the incident's resources, as in "topic orders, group billing".
@@ -131,8 +131,8 @@ func (t *Tally) AddMany(in Incident, detail string, n int) {
 	if t == nil {
 		return
 	}
-	for _, text := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &in.ClaimedUser, &detail} {
-		*text = diagnosis.Clip(*text)
+	for _, field := range []*string{&in.Client, &in.Principal, &in.Topic, &in.Group, &in.TransactionalID, &in.Subject, &in.ClaimedUser, &detail} {
+		*field = text.Clip(*field)
 	}
 	times := t.count(in, detail, n)
 	if times == 0 {

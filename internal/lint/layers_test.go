@@ -140,7 +140,7 @@ var layers = map[string]layer{
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin}},
+	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
@@ -361,6 +361,7 @@ const (
 	promModel  = "github.com/prometheus/client_model"
 	azure      = "github.com/Azure/azure-sdk-for-go"
 	humanize   = "github.com/dustin/go-humanize"
+	udiff      = "github.com/aymanbagabas/go-udiff"
 	goldmark   = "github.com/yuin/goldmark"
 	minio      = "github.com/minio/minio-go/v7"
 	jose       = "github.com/go-jose/go-jose/v4"

@@ -51,10 +51,10 @@ func TestABacklogEndsByItsNetRate(t *testing.T) {
 func TestAnOperationTakesAsLongAsItsSlowestPart(t *testing.T) {
 	name := Name{Kind: Backup}
 	all := Operations{}.Add(Operation{name, 1e12, 0, 0}).Add(Operation{name, 2e11, 18e11, 1800}).Add(Operation{Name{CatchUp, "2"}, 0, 1, 9000})
-	if got := all.Find(name).String(); got != "40% of 3 TB, about 30 min left" {
+	if got := all.Find(name).String(); got != "40% of 3.0 TB, about 30 min left" {
 		t.Error(got)
 	}
-	if got := all.Add(Operation{name, 0, 1e12, Unknown}).Find(name).String(); got != "30% of 4 TB" {
+	if got := all.Add(Operation{name, 0, 1e12, Unknown}).Find(name).String(); got != "30% of 4.0 TB" {
 		t.Errorf("with a part that does not advance: %s", got)
 	}
 }

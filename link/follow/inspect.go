@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config/dynamic"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -225,13 +226,7 @@ func (s *Service) askUsers(ctx context.Context, link *metadata.Link, from *sourc
 func some(names []string) string { return first(3, names) }
 
 // first names the first n of a list in alphabetical order, and counts the others.
-func first(n int, names []string) string {
-	names = slices.Sorted(slices.Values(names))
-	if len(names) <= n {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], ", "), len(names)-n)
-}
+func first(n int, names []string) string { return text.List(slices.Sorted(slices.Values(names)), n) }
 
 // syncAccess asks the controller only if something differs.
 func (d *linkCoordinator) syncAccess(ctx context.Context, link *metadata.Link, in *inspection, f *Findings) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -116,7 +117,7 @@ func folded(problems []Trouble) (few []Trouble) {
 	}
 	for i, t := range few {
 		if t.Partition >= 0 && count[t.What] > 1 {
-			few[i].What += fmt.Sprintf(" (and %d more partitions)", count[t.What]-1)
+			few[i].What += " (" + text.AndMore(count[t.What]-1) + " partitions)"
 		}
 	}
 	return few

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -173,7 +175,7 @@ func summary(errs []error) (all error) {
 		case 0:
 			all = err
 		case namedErrors:
-			return fmt.Errorf("%w; and %d more", all, len(errs)-i)
+			return fmt.Errorf("%w; %s", all, text.AndMore(len(errs)-i))
 		default:
 			all = fmt.Errorf("%w; %w", all, err)
 		}

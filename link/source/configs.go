@@ -105,10 +105,10 @@ func readConfigs(w *protocol.WireReader) (topic string, c Configs) {
 		value, null := w.NullableStr("")
 		w.Int8() // read only
 		source := kmsg.ConfigSource(w.Int8())
-		w.Int8()                                          // sensitive, and then null
-		each(w, 4, func() { text(w); text(w); w.Int8() }) // synonyms
-		w.Int8()                                          // type
-		text(w)                                           // documentation
+		w.Int8()                                                          // sensitive, and then null
+		each(w, 4, func() { nullableText(w); nullableText(w); w.Int8() }) // synonyms
+		w.Int8()                                                          // type
+		nullableText(w)                                                   // documentation
 		if !null {
 			values[key] = Config{Value: value, Origin: originOf(source)}
 		}

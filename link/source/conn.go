@@ -165,8 +165,8 @@ func each(w *protocol.WireReader, least int, read func()) {
 	}
 }
 
-// text reads a string, which is empty for null.
-func text(w *protocol.WireReader) string {
+// nullableText reads a string, which is empty for null.
+func nullableText(w *protocol.WireReader) string {
 	s, _ := w.NullableStr("")
 	return s
 }
@@ -176,7 +176,7 @@ func code(w *protocol.WireReader) error { return kerr.ErrorForCode(w.Int16()) }
 
 // explained reads an error code and its message.
 func explained(w *protocol.WireReader) error {
-	err, message := code(w), text(w)
+	err, message := code(w), nullableText(w)
 	if err == nil || message == "" {
 		return err
 	}

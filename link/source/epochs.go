@@ -82,7 +82,7 @@ func (c *conn) epochEnd(ctx context.Context, topic string, p kmsg.OffsetForLeade
 func (c *conn) askEpochEnds(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest, take func(topic string, partition int32, end End)) error {
 	return c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 3, func() {
-			topic := text(w)
+			topic := nullableText(w)
 			each(w, 19, func() {
 				err, partition, epoch := code(w), w.Int32(), w.Int32()
 				take(topic, partition, End{End: w.Int64(), Epoch: epoch, Err: err})

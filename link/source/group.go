@@ -66,7 +66,7 @@ func (s *Source) Commit(ctx context.Context, group string, offsets []Offset) err
 		responses := 0
 		err := c.ask(ctx, req, func(w *protocol.WireReader) {
 			each(w, 3, func() {
-				topic := text(w)
+				topic := nullableText(w)
 				each(w, 7, func() {
 					responses++
 					if partition, err := w.Int32(), code(w); err != nil && rejected == nil {
@@ -100,10 +100,10 @@ func (c *conn) findCoordinator(ctx context.Context, group string) (coordinator e
 	rejected := errLeftOut
 	err := c.ask(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}, func(w *protocol.WireReader) {
 		each(w, 14, func() {
-			text(w) // key
-			id, host, port := w.Int32(), text(w), w.Int32()
+			nullableText(w) // key
+			id, host, port := w.Int32(), nullableText(w), w.Int32()
 			coordinator, rejected = endpoint{id, net.JoinHostPort(host, strconv.Itoa(int(port)))}, code(w)
-			text(w) // error message
+			nullableText(w) // error message
 		})
 	})
 	return coordinator, cmp.Or(err, rejected)
@@ -116,11 +116,11 @@ func (c *conn) listGroups(ctx context.Context) (groups []GroupOffsets, incomplet
 		incomplete = code(w)
 		each(w, 4, func() {
 			g := GroupOffsets{Group: w.Str("")}
-			text(w) // a classic group may call its protocol anything
-			state := text(w)
+			nullableText(w) // a classic group may call its protocol anything
+			state := nullableText(w)
 			g.HasMembers = !strings.EqualFold(state, "Empty") && !strings.EqualFold(state, "Dead")
 			if req.Version >= 5 {
-				g.Share = strings.EqualFold(text(w), "share")
+				g.Share = strings.EqualFold(nullableText(w), "share")
 			}
 			groups = append(groups, g)
 			w.Require(len(groups) <= maxEntries)

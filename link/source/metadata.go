@@ -43,18 +43,18 @@ func (c *conn) askMetadata(ctx context.Context, req *kmsg.MetadataRequest) (*des
 	return m, c.ask(ctx, req, func(w *protocol.WireReader) {
 		each(w, 11, func() {
 			id, host, port := w.Int32(), w.Str(""), w.Int32()
-			text(w) // rack
+			nullableText(w) // rack
 			m.brokers[id] = net.JoinHostPort(host, strconv.Itoa(int(port)))
 			w.Require(id >= 0 && len(m.brokers) <= maxBrokers)
 		})
-		m.cluster = text(w)
+		m.cluster = nullableText(w)
 		w.Int32() // controller
 		each(w, 26, func() { m.topics = append(m.topics, readTopic(w)) })
 	})
 }
 
 func readTopic(w *protocol.WireReader) describedTopic {
-	t := describedTopic{err: code(w), Topic: &Topic{Name: text(w), ID: w.UUID()}}
+	t := describedTopic{err: code(w), Topic: &Topic{Name: nullableText(w), ID: w.UUID()}}
 	w.Int8() // internal
 	t.Partitions = make([]Partition, w.NullableCount(18))
 	seen := make([]bool, len(t.Partitions))

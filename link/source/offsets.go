@@ -211,7 +211,7 @@ func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable 
 			each(w, 3, func() {
 				topic := w.Str("")
 				each(w, 20, func() {
-					a.add(Offset{Topic: topic, Partition: w.Int32(), Offset: w.Int64(), LeaderEpoch: w.Int32(), Metadata: text(w)}, code(w))
+					a.add(Offset{Topic: topic, Partition: w.Int32(), Offset: w.Int64(), LeaderEpoch: w.Int32(), Metadata: nullableText(w)}, code(w))
 				})
 			})
 			a.err = cmp.Or(code(w), a.err)

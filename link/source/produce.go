@@ -89,9 +89,9 @@ func (write *Write) readOutcome(w *protocol.WireReader) {
 	rejection := Rejection{Code: kerr.TypedErrorForCode(w.Int16())}
 	write.BaseOffset, write.LogAppendTime, write.LogStartOffset = w.Int64(), w.Int64(), w.Int64()
 	each(w, 6, func() {
-		rejection.Records = append(rejection.Records, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: w.Int32(), ErrorMessage: new(text(w))})
+		rejection.Records = append(rejection.Records, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: w.Int32(), ErrorMessage: new(nullableText(w))})
 	})
-	rejection.Message = text(w)
+	rejection.Message = nullableText(w)
 	if write.Err = nil; rejection.Code != nil {
 		write.Err = new(rejection)
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Serializers that encrypt fields keep their keys in the registry. It never sees one in the clear:
@@ -161,7 +163,7 @@ func (s *Keys) CreateDEK(d DEK) ([]Record, error) {
 		return nil, err
 	}
 	if d.Subject == "" || !readable(d.Subject) || d.Material == "" || d.Version < 1 || !slices.Contains(algorithms, d.Algorithm) {
-		return nil, reject(InvalidKey, "A key needs a subject, encryptedKeyMaterial, a version from 1 on, and one of the algorithms %s", join(algorithms))
+		return nil, reject(InvalidKey, "A key needs a subject, encryptedKeyMaterial, a version from 1 on, and one of the algorithms %s", text.Join(algorithms, ", "))
 	}
 	if old, ok := s.deks[d.DEKSeries][d.Version]; ok && (!old.Deleted || old.Material != d.Material) {
 		return nil, reject(KeyExists, "Key '%s' already exists", shorten(d.Subject))

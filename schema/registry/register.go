@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Latest stands for the last version of a subject that is not deleted.
@@ -275,7 +277,7 @@ func (v *Verdict) Plan() (*Version, error) {
 	}
 	problems, err := v.Problems(0)
 	if err == nil && len(problems) > 0 {
-		err = reject(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]", shorten(d.Subject), join(problems))
+		err = reject(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]", shorten(d.Subject), text.Join(problems, ", "))
 	}
 	return nil, err
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var (
@@ -33,7 +35,7 @@ func (s *RuleSet) check() error {
 		return nil
 	}
 	if s.EnableAt != "" && !slices.Contains(environments, s.EnableAt) {
-		return reject(InvalidRuleSet, "Invalid ruleSet: enableAt is %q, not one of %s", shorten(s.EnableAt), join(environments))
+		return reject(InvalidRuleSet, "Invalid ruleSet: enableAt is %q, not one of %s", shorten(s.EnableAt), text.Join(environments, ", "))
 	}
 	named := map[string]bool{}
 	for i, r := range slices.Concat(s.MigrationRules, s.DomainRules, s.EncodingRules) {
@@ -59,9 +61,9 @@ func (r *Rule) check(modes []string) error {
 	case r.Type == "":
 		return errors.New("it has no type")
 	case !slices.Contains(ruleKinds, r.Kind):
-		return fmt.Errorf("its kind is %q, not one of %s", shorten(r.Kind), join(ruleKinds))
+		return fmt.Errorf("its kind is %q, not one of %s", shorten(r.Kind), text.Join(ruleKinds, ", "))
 	case !slices.Contains(modes, r.Mode):
-		return fmt.Errorf("its mode is %q, not one of %s", shorten(r.Mode), join(modes))
+		return fmt.Errorf("its mode is %q, not one of %s", shorten(r.Mode), text.Join(modes, ", "))
 	case r.Mode != "WRITEREAD" && r.Mode != "UPDOWN" && strings.Contains(r.OnSuccess+r.OnFailure, ","):
 		return errors.New("two actions need the mode WRITEREAD or UPDOWN")
 	}

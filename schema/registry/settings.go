@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Level is which versions of a subject a new one has to be compatible with, and in which
@@ -122,11 +124,11 @@ func ParseConfigChange(body []byte) (map[string]json.RawMessage, error) {
 		change[levelKey] = level
 	}
 	if raw, ok := change[levelKey]; ok && !isNull(raw) {
-		var text string
-		if err := json.Unmarshal(raw, &text); err != nil || !slices.Contains(levels, Level(strings.ToUpper(text))) {
-			return nil, reject(InvalidLevel, "Invalid compatibility level %s: it is one of %s", shorten(string(raw)), join(levels))
+		var given string
+		if err := json.Unmarshal(raw, &given); err != nil || !slices.Contains(levels, Level(strings.ToUpper(given))) {
+			return nil, reject(InvalidLevel, "Invalid compatibility level %s: it is one of %s", shorten(string(raw)), text.Join(levels, ", "))
 		}
-		change[levelKey] = encode(strings.ToUpper(text))
+		change[levelKey] = encode(strings.ToUpper(given))
 	}
 	set := maps.Clone(change)
 	maps.DeleteFunc(set, func(_ string, raw json.RawMessage) bool { return isNull(raw) })
@@ -135,14 +137,6 @@ func ParseConfigChange(body []byte) (map[string]json.RawMessage, error) {
 		return nil, reject(422, "the settings cannot be read: %v", err)
 	}
 	return change, cmp.Or(v.DefaultRuleSet.check(), v.OverrideRuleSet.check())
-}
-
-func join[T ~string](all []T) string {
-	texts := make([]string, len(all))
-	for i, t := range all {
-		texts[i] = string(t)
-	}
-	return strings.Join(texts, ", ")
 }
 
 func isNull(raw json.RawMessage) bool { return bytes.Equal(bytes.TrimSpace(raw), []byte("null")) }
@@ -285,10 +279,10 @@ func (s *State) DeleteConfig(subject string) (*Config, []Record, error) {
 }
 
 // ParseMode reads a mode.
-func ParseMode(text string) (Mode, error) {
-	m := Mode(strings.ToUpper(text))
+func ParseMode(given string) (Mode, error) {
+	m := Mode(strings.ToUpper(given))
 	if !slices.Contains(modes, m) {
-		return "", reject(InvalidMode, "Invalid mode %q: it is one of %s", shorten(text), join(modes))
+		return "", reject(InvalidMode, "Invalid mode %q: it is one of %s", shorten(given), text.Join(modes, ", "))
 	}
 	return m, nil
 }

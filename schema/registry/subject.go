@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Contexts keep subjects and ids apart: a subject of another context than the default one
@@ -84,10 +86,4 @@ func checkSubject(subject string) error {
 }
 
 // shorten keeps what users wrote from filling a message.
-func shorten(text string) string {
-	const most = 200
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "..."
-}
+func shorten(typed string) string { return text.ClipTo(typed, 200) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -237,13 +238,8 @@ func (r *request) number() (int32, error) {
 	return int32(n), nil
 }
 
-func shorten(text string) string {
-	const most = 100
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "..."
-	}
-	return text
-}
+// shorten keeps what clients sent from filling a message.
+func shorten(sent string) string { return text.ClipTo(sent, 100) }
 
 // decode reads the body.
 func (r *request) decode(into any) error {

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/broker/webaccess"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/loglimit"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -64,11 +64,11 @@ func (s *Server) logChange(who webaccess.Client, r *route, c *call, subject stri
 	}
 	line := log.Info()
 	if subject != "" {
-		line.Strs("subjects", []string{diagnosis.Clip(subject)})
+		line.Strs("subjects", []string{text.Clip(subject)})
 	}
 	var setting struct{ Compatibility, Mode string }
 	if r.method == http.MethodPut && json.Unmarshal(c.Body, &setting) == nil && setting.Compatibility+setting.Mode != "" {
-		line.Str("to", diagnosis.Clip(cmp.Or(setting.Compatibility, setting.Mode)))
+		line.Str("to", text.Clip(cmp.Or(setting.Compatibility, setting.Mode)))
 	}
 	for _, flag := range []string{"permanent", "force"} {
 		if c.flag(flag) {
@@ -79,7 +79,7 @@ func (s *Server) logChange(who webaccess.Client, r *route, c *call, subject stri
 		line.Strs("errors", []string{http.StatusText(status)})
 	}
 	line.Stringer("principal", who.Principal).Stringer("from", who.Address).
-		Str("request", diagnosis.Clip(c.Method+" /"+strings.Join(c.Path, "/"))).Msg("a client asked to " + r.change())
+		Str("request", text.Clip(c.Method+" /"+strings.Join(c.Path, "/"))).Msg("a client asked to " + r.change())
 }
 
 // change says in words what a route changes.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -115,7 +115,7 @@ func (in *inspection) flag(kind, outcome string, selected func(reason) bool, exp
 	sender.Kind = kind
 	in.o.Incidents.AddMany(sender, explanation, in.findings.count(selected))
 
-	application := strings.ToValidUTF8(clients.Name(diagnosis.Clip(sender.Client)), "\ufffd")
+	application := strings.ToValidUTF8(clients.Name(text.Clip(sender.Client)), "\ufffd")
 	for r, records := range in.findings.records {
 		if records > 0 && selected(reason(r)) {
 			in.counts.add(labels{sender.Topic, application, outcome, reasonLabels[r]}, records)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
 )
 
@@ -79,7 +79,7 @@ func (in *inspection) explain(p *part, v verdict) string {
 		}
 		return p.explainHidden()
 	}
-	schema := fmt.Sprintf("version %d of %s", v.version.Number, diagnosis.Clip(v.version.Subject))
+	schema := fmt.Sprintf("version %d of %s", v.version.Number, text.Clip(v.version.Subject))
 	if v.reason.isDoubt() {
 		return fmt.Sprintf("%s was not fully checked against %s: %v.", subject, schema, v.err)
 	}
@@ -120,10 +120,10 @@ func (s *snapshot) describeID(id []byte) string {
 
 func (l *subjectList) describe() string {
 	const mostNamed = 3
-	names := diagnosis.Clip(strings.Join(l.names[:min(len(l.names), mostNamed)], ", "))
+	names := text.Clip(strings.Join(l.names[:min(len(l.names), mostNamed)], ", "))
 	switch {
 	case len(l.names) > mostNamed:
-		return fmt.Sprintf("the subjects %s and %d more", names, len(l.names)-mostNamed)
+		return "the subjects " + names + " " + text.AndMore(len(l.names)-mostNamed)
 	case len(l.names) > 1 || strings.HasSuffix(names, "*"):
 		return "the subjects " + names
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var electionTool = tool{
@@ -128,10 +129,10 @@ func printElection(c *call, kind string, resp *kmsg.ElectLeadersResponse) error 
 		}
 	}
 	if len(elected) > 0 {
-		fmt.Fprintf(c.Out, "Successfully completed leader election (%s) for partitions %s\n", kind, separated(elected, ", "))
+		fmt.Fprintf(c.Out, "Successfully completed leader election (%s) for partitions %s\n", kind, text.Join(elected, ", "))
 	}
 	if len(needless) > 0 {
-		fmt.Fprintf(c.Out, "Valid replica already elected for partitions %s\n", separated(needless, ", "))
+		fmt.Fprintf(c.Out, "Valid replica already elected for partitions %s\n", text.Join(needless, ", "))
 	}
 	for _, tp := range failed {
 		fmt.Fprintf(c.Out, "Error completing leader election (%s) for partition: %s: %s\n", kind, tp, thrown(results[tp]))

@@ -8,30 +8,13 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
-// separated prints values with a separator between them.
-func separated[T any](values []T, separator string) string {
-	texts := make([]string, len(values))
-	for i, v := range values {
-		texts[i] = fmt.Sprint(v)
-	}
-	return strings.Join(texts, separator)
-}
-
 // bracketed prints a list as Java does.
-func bracketed[T any](values []T) string { return "[" + separated(values, ", ") + "]" }
-
-// plural is the ending of a noun that counts n things.
-func plural(n int) string {
-	if n == 1 {
-		return ""
-	}
-	return "s"
-}
+func bracketed[T any](values []T) string { return "[" + text.Join(values, ", ") + "]" }
 
 // distinct are the values in order, each once.
 func distinct[T cmp.Ordered](values []T) []T {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var logDirsTool = tool{
@@ -63,7 +64,7 @@ func runLogDirs(ctx context.Context, c *call) error {
 			return err
 		}
 		if unknown := without(brokers, live); len(unknown) > 0 {
-			return c.quit("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", join(unknown), join(live))
+			return c.quit("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", text.Join(unknown, ","), text.Join(live, ","))
 		}
 		if len(brokers) == 0 {
 			brokers = live
@@ -71,7 +72,7 @@ func runLogDirs(ctx context.Context, c *call) error {
 		fmt.Fprintln(c.Out, "Querying brokers for log directories information")
 		dirs := c.logDirs(ctx, admin, brokers, nil)
 		responded := slices.Sorted(maps.Keys(dirs))
-		fmt.Fprintf(c.Out, "Received log directory information from brokers %s\n", join(responded))
+		fmt.Fprintf(c.Out, "Received log directory information from brokers %s\n", text.Join(responded, ","))
 		report := logDirsReport{Version: 1, Brokers: []brokerReport{}}
 		for _, id := range responded {
 			report.Brokers = append(report.Brokers, brokerReport{id, reportDirs(dirs[id], topics)})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var reassignTool = tool{
@@ -188,7 +189,7 @@ func (r *reassigner) list(ctx context.Context) error {
 		if len(ids) == 0 {
 			return ""
 		}
-		return " " + name + ": " + join(ids) + "."
+		return " " + name + ": " + text.Join(ids, ",") + "."
 	}
 	fmt.Fprintln(r.Out, "Current partition reassignments:")
 	for _, tp := range partitionsIn(moving) {
@@ -229,7 +230,7 @@ func (r *reassigner) execute(ctx context.Context) error {
 	} else if len(rejected) > 0 {
 		return r.fail("Error reassigning partition(s):\n%s", strings.Join(rejected, "\n"))
 	}
-	fmt.Fprintf(r.Out, "Successfully started partition reassignment%s for %s\n", plural(len(r.plan.replicas)), separated(partitionsIn(r.plan.replicas), ","))
+	fmt.Fprintf(r.Out, "Successfully started partition %s for %s\n", text.Plural(len(r.plan.replicas), "reassignment"), text.Join(partitionsIn(r.plan.replicas), ","))
 	return r.moveDirs(ctx, r.plan.dirs)
 }
 
@@ -247,7 +248,7 @@ func (r *reassigner) rollback(ctx context.Context) (before placement, _ error) {
 		return before, err
 	}
 	if unknown := slices.DeleteFunc(planned, func(tp cli.TopicPartition) bool { return before.replicas[tp] != nil }); len(unknown) > 0 {
-		return before, requests.WithMessage(kerr.UnknownTopicOrPartition, "Unable to find partition: "+separated(unknown, ", "))
+		return before, requests.WithMessage(kerr.UnknownTopicOrPartition, "Unable to find partition: "+text.Join(unknown, ", "))
 	}
 	maps.DeleteFunc(before.replicas, func(tp cli.TopicPartition, _ []int32) bool { return r.plan.replicas[tp] == nil })
 	before.dirs = r.currentDirs(ctx, live, before.replicas)
@@ -297,7 +298,7 @@ func (r *reassigner) verify(ctx context.Context) error {
 		case slices.Equal(now[tp], r.plan.replicas[tp]):
 			fmt.Fprintf(r.Out, "Reassignment of partition %s is completed.\n", tp)
 		default:
-			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", tp, join(now[tp]), join(r.plan.replicas[tp]))
+			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", tp, text.Join(now[tp], ","), text.Join(r.plan.replicas[tp], ","))
 		}
 	}
 	// The rates of brokers hold for the moves of other plans, too.
@@ -326,9 +327,9 @@ func (r *reassigner) cancel(ctx context.Context) error {
 			return err
 		}
 		if len(rejected) > 0 {
-			return r.fail("Error cancelling partition reassignment%s for:\n%s", plural(len(rejected)), strings.Join(rejected, "\n"))
+			return r.fail("Error cancelling partition %s for:\n%s", text.Plural(len(rejected), "reassignment"), strings.Join(rejected, "\n"))
 		}
-		fmt.Fprintf(r.Out, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(stopped)), separated(partitionsIn(stopped), ","))
+		fmt.Fprintf(r.Out, "Successfully cancelled partition %s for: %s\n", text.Plural(len(stopped), "reassignment"), text.Join(partitionsIn(stopped), ","))
 	}
 	if err := r.cancelDirs(ctx); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // locate asks brokers in which log directories replicas are, and to which they are moving.
@@ -95,7 +96,7 @@ func (r *reassigner) moveDirs(ctx context.Context, targets replicaDirs) error {
 			return nil
 		}
 		if time.Now().After(deadline) || !cli.Pause(ctx, 100*time.Millisecond) {
-			return r.fail("Timed out before log directory move%s could be started for: %s", plural(len(pending)), separated(pending.replicas(), ","))
+			return r.fail("Timed out before log directory %s could be started for: %s", text.Plural(len(pending), "move"), text.Join(pending.replicas(), ","))
 		}
 	}
 }

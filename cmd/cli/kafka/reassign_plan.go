@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // anyDir leaves the choice of a log directory to the broker.
@@ -89,9 +90,9 @@ type placement struct {
 	dirs     replicaDirs
 }
 
-func readPlacement(text []byte) (placement, error) {
+func readPlacement(plan []byte) (placement, error) {
 	out := placement{replicaLists{}, replicaDirs{}}
-	file, err := readPartitionFile(text)
+	file, err := readPartitionFile(plan)
 	if err != nil {
 		return out, err
 	}
@@ -99,7 +100,7 @@ func readPlacement(text []byte) (placement, error) {
 		return out, commandFailed("Partition reassignment list cannot be empty: this file lists topics, and is the input of --generate")
 	}
 	if twice := repeated(file.partitions()); len(twice) > 0 {
-		return out, commandFailed("Partition reassignment contains duplicate topic partitions: %s", separated(twice, ","))
+		return out, commandFailed("Partition reassignment contains duplicate topic partitions: %s", text.Join(twice, ","))
 	}
 	for _, entry := range file.Partitions {
 		if err := out.add(entry); err != nil {
@@ -124,7 +125,7 @@ func (p placement) add(entry partitionEntry) error {
 	case len(ids) == 0:
 		return commandFailed("Partition replica list cannot be empty")
 	case len(twice) > 0:
-		return commandFailed("Partition replica lists may not contain duplicate entries: %s contains multiple entries for %s", tp, join(twice))
+		return commandFailed("Partition replica lists may not contain duplicate entries: %s contains multiple entries for %s", tp, text.Join(twice, ","))
 	}
 	p.replicas[tp] = ids
 	for i, dir := range entry.LogDirs {

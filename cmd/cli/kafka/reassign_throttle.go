@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -90,14 +91,14 @@ func (r *reassigner) unthrottle(ctx context.Context) error {
 			return err
 		}
 		brokers := distinct(append(r.plan.replicas.brokers(), live...))
-		fmt.Fprintf(r.Out, "Clearing broker-level throttles on broker%s %s\n", plural(len(brokers)), join(brokers))
+		fmt.Fprintf(r.Out, "Clearing broker-level throttles on %s %s\n", text.Plural(len(brokers), "broker"), text.Join(brokers, ","))
 		if dead := without(brokers, live); len(dead) > 0 {
-			r.complain("Throttles stay on broker%s %s: not running.", plural(len(dead)), join(dead))
+			r.complain("Throttles stay on %s %s: not running.", text.Plural(len(dead), "broker"), text.Join(dead, ","))
 		}
 		changes = brokerChanges(live, map[string]*string{leaderRateKey: nil, followerRateKey: nil, dirRateKey: nil})
 	}
 	topics := topicsOf(partitionsIn(r.plan.replicas))
-	fmt.Fprintf(r.Out, "Clearing topic-level throttles on topic%s %s\n", plural(len(topics)), strings.Join(topics, ","))
+	fmt.Fprintf(r.Out, "Clearing topic-level throttles on %s %s\n", text.Plural(len(topics), "topic"), strings.Join(topics, ","))
 	for _, topic := range topics {
 		changes = append(changes, configChange(kmsg.ConfigResourceTypeTopic, topic, map[string]*string{leaderReplicasKey: nil, followerReplicasKey: nil}))
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var streamsGroups = groupKind{
@@ -219,7 +220,7 @@ func deleteStreamsOffsets(ctx context.Context, c *call, admin *cli.Admin) error 
 			return err
 		}
 		for topic, ids := range byTopic(partitionsIn(committed)) {
-			c.values["topic"] = append(c.values["topic"], topic+":"+join(ids))
+			c.values["topic"] = append(c.values["topic"], topic+":"+text.Join(ids, ","))
 		}
 	}
 	return deleteOffsets(ctx, c, admin)

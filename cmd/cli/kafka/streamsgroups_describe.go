@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func describeStreamsGroups(ctx context.Context, c *call, admin *cli.Admin) error {
@@ -89,7 +90,7 @@ func taskLists(prefix string, a kmsg.StreamsAssignment) string {
 			b.WriteString(prefix + []string{"ACTIVE", "STANDBY", "WARMUP"}[i] + ": ")
 		}
 		for _, t := range tasks {
-			fmt.Fprintf(&b, "%s:[%s]; ", t.SubtopologyID, join(t.Partitions))
+			fmt.Fprintf(&b, "%s:[%s]; ", t.SubtopologyID, text.Join(t.Partitions, ","))
 		}
 	}
 	return b.String()

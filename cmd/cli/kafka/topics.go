@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var topicsTool = tool{
@@ -214,11 +215,11 @@ func createdReplicas(c *call) (out []kmsg.CreateTopicsRequestTopicReplicaAssignm
 
 // replicas are the brokers of each partition, as --replica-assignment says.
 func (c *call) replicas() (lists [][]int32, _ error) {
-	text, err := c.text("replica-assignment")
-	if err != nil || text == "" {
+	assignment, err := c.text("replica-assignment")
+	if err != nil || assignment == "" {
 		return nil, err
 	}
-	for _, part := range listed(strings.Split(text, ",")) {
+	for _, part := range listed(strings.Split(assignment, ",")) {
 		var brokers, twice []int32
 		for id := range strings.SplitSeq(part, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
@@ -231,24 +232,13 @@ func (c *call) replicas() (lists [][]int32, _ error) {
 			brokers = append(brokers, int32(n))
 		}
 		if len(twice) > 0 {
-			return nil, &exception{"org.apache.kafka.tools.AdminCommandFailedException", "Partition replica lists may not contain duplicate entries: " + join(twice)}
+			return nil, &exception{"org.apache.kafka.tools.AdminCommandFailedException", "Partition replica lists may not contain duplicate entries: " + text.Join(twice, ",")}
 		}
 		if lists = append(lists, brokers); len(brokers) != len(lists[0]) {
-			return nil, &exception{"org.apache.kafka.tools.AdminOperationException", fmt.Sprintf("Partition %d has different replication factor: [%s]", len(lists)-1, strings.ReplaceAll(join(brokers), ",", ", "))}
+			return nil, &exception{"org.apache.kafka.tools.AdminOperationException", fmt.Sprintf("Partition %d has different replication factor: [%s]", len(lists)-1, strings.ReplaceAll(text.Join(brokers, ","), ",", ", "))}
 		}
 	}
 	return lists, nil
-}
-
-func join(ids []int32) string {
-	var b strings.Builder
-	for i, id := range ids {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(strconv.Itoa(int(id)))
-	}
-	return b.String()
 }
 
 func listTopics(ctx context.Context, c *call, admin *cli.Admin) error {

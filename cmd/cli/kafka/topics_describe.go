@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // description is a topic as kafka-topics shows it.
@@ -264,11 +265,11 @@ func (d *description) printPartition(c *call, p *partition) {
 		leader = strconv.Itoa(int(p.leader))
 	}
 	if p.known {
-		elr, last = join(p.elr), join(p.last)
+		elr, last = text.Join(p.elr, ","), text.Join(p.last, ",")
 	}
-	fmt.Fprintf(c.Out, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", d.name, p.id, leader, join(p.replicas), join(p.isr))
+	fmt.Fprintf(c.Out, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", d.name, p.id, leader, text.Join(p.replicas, ","), text.Join(p.isr, ","))
 	if p.moving != nil {
-		fmt.Fprintf(c.Out, "\tAdding Replicas: %s\tRemoving Replicas: %s", join(p.moving.AddingReplicas), join(p.moving.RemovingReplicas))
+		fmt.Fprintf(c.Out, "\tAdding Replicas: %s\tRemoving Replicas: %s", text.Join(p.moving.AddingReplicas, ","), text.Join(p.moving.RemovingReplicas, ","))
 	}
 	fmt.Fprintf(c.Out, "\tElr: %s\tLastKnownElr: %s\n", elr, last)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 var (
@@ -172,7 +173,7 @@ func describeTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
 		duration = fmt.Sprint(time.Now().UnixMilli() - t.StartTimestamp)
 	}
 	printTabbed(c, "CoordinatorId TransactionalId ProducerId ProducerEpoch TransactionState TransactionTimeoutMs CurrentTransactionStartTimeMs TransactionDurationMs TopicPartitions",
-		[][]string{cells(t.coordinator, id, t.ProducerID, t.ProducerEpoch, t.State, t.TimeoutMillis, numberOr(t.StartTimestamp, "None"), duration, separated(partitionsIn(t.partitions), ","))})
+		[][]string{cells(t.coordinator, id, t.ProducerID, t.ProducerEpoch, t.State, t.TimeoutMillis, numberOr(t.StartTimestamp, "None"), duration, text.Join(partitionsIn(t.partitions), ","))})
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // activeProducer is what a partition knows of a producer.
@@ -48,7 +49,7 @@ func (c *call) producersOf(ctx context.Context, admin *cli.Admin, partitions []c
 		return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	missed := slices.DeleteFunc(slices.Clone(partitions), func(tp cli.TopicPartition) bool { return responded[tp] })
-	return out, failedTo(err, "describe producers for partition%s %s on %s", plural(len(missed)), cli.Names(missed), where)
+	return out, failedTo(err, "describe producers for %s %s on %s", text.Plural(len(missed), "partition"), cli.Names(missed), where)
 }
 
 // partition is the one of --topic and --partition.

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 )
 
@@ -132,12 +133,12 @@ func newACLDelete(f *flags) *cobra.Command {
 					return f.printACLs(cmd.OutOrStdout(), acls, err)
 				}
 				if !confirmed {
-					if err := f.confirmChange(ctx, "Delete", counted(len(acls), "ACL"), aclTable(aclRows(acls))); err != nil {
+					if err := f.confirmChange(ctx, "Delete", text.Count(len(acls), "ACL"), aclTable(aclRows(acls))); err != nil {
 						return err
 					}
 				}
 				acls, err = requests.RemoveACLs(ctx, admin, acls)
-				defer fmt.Fprintln(f.session.Err, counted(len(acls), "ACL"), "deleted")
+				defer fmt.Fprintln(f.session.Err, text.Count(len(acls), "ACL"), "deleted")
 				if err == nil && !confirmed && f.output != "json" { // the user has just seen the table
 					return nil
 				}
@@ -162,7 +163,7 @@ func (f *flags) aclsToDelete(ctx context.Context, admin *cli.Admin, a *aclFlags)
 	named := len(acls)
 	acls = slices.DeleteFunc(acls, func(acl requests.ACL) bool { return acl.PermissionType != a.permission() })
 	if kept := named - len(acls); kept > 0 && !a.deny {
-		fmt.Fprintf(f.session.Err, "keeping %s; --deny selects such ACLs\n", counted(kept, "DENY ACL"))
+		fmt.Fprintf(f.session.Err, "keeping %s; --deny selects such ACLs\n", text.Count(kept, "DENY ACL"))
 	}
 	if len(acls) == 0 {
 		return nil, errors.New("no ACL has exactly these values; gregor acl list shows the ACLs, and a name marked as literal needs --literal")

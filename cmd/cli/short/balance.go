@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
@@ -76,7 +76,7 @@ func (b *balancing) newUnpin() *cobra.Command {
 			if err := b.ask(cmd, http.MethodPost, "/balance/unpin?topic="+url.QueryEscape(args[0]), nil); err != nil {
 				return err
 			}
-			return b.print(cmd.OutOrStdout(), map[string]string{"unpinned": args[0]}, &table{empty: plain(args[0]) + " is no longer pinned"})
+			return b.print(cmd.OutOrStdout(), map[string]string{"unpinned": args[0]}, &table{empty: text.OneLine(args[0]) + " is no longer pinned"})
 		},
 	}
 }
@@ -99,40 +99,40 @@ func (b *balancing) newStatus() *cobra.Command {
 
 func printBalance(out io.Writer, s *balance.Status) error {
 	w := bufio.NewWriter(out)
-	state := plain(string(s.State))
+	state := text.OneLine(string(s.State))
 	if s.State == balance.Idle && s.Blocked > 0 {
 		state = "blocked"
 	}
-	fmt.Fprintf(w, "the balancer is %s (balancer.mode=%s)\n", state, plain(s.Mode))
+	fmt.Fprintf(w, "the balancer is %s (balancer.mode=%s)\n", state, text.OneLine(s.Mode))
 	if s.Running+s.Planned > 0 {
-		fmt.Fprintf(w, "%s running, %d planned; %s\n", counted(s.Running, "move"), s.Planned, progress(s.Progress))
+		fmt.Fprintf(w, "%s running, %d planned; %s\n", text.Count(s.Running, "move"), s.Planned, progress(s.Progress))
 	}
 	if s.ThrottleIsTheLimit && s.SecondsLeft > int64(time.Hour.Seconds()) {
-		fmt.Fprintf(w, "to move faster, raise balancer.throttle.bytes.per.second, which is %s/s\n", byteSize(s.Throttle))
+		fmt.Fprintf(w, "to move faster, raise balancer.throttle.bytes.per.second, which is %s/s\n", text.Size(s.Throttle))
 	}
 	if len(s.Factors) > 0 {
-		fmt.Fprintf(w, "the replication factor of %s is changing\n", counted(len(s.Factors), "topic"))
+		fmt.Fprintf(w, "the replication factor of %s is changing\n", text.Count(len(s.Factors), "topic"))
 	}
 	if s.Waiting != "" {
-		fmt.Fprintln(w, plain(s.Waiting))
+		fmt.Fprintln(w, text.OneLine(s.Waiting))
 	}
 	for _, d := range s.Differences {
-		fmt.Fprintln(w, plain(d.Message))
+		fmt.Fprintln(w, text.OneLine(d.Message))
 	}
 	brokers := &table{head: []string{"BROKER", "STATE", "MODE", "REPLICAS", "LEADERS", "SIZE", "FREE", "MOVES IN", "MOVES OUT"}}
 	for _, b := range s.Brokers {
 		free := "?"
 		if b.Capacity > 0 {
-			free = byteSize(b.Free)
+			free = text.Size(b.Free)
 		}
-		brokers.add(int64(b.ID), upOrDown(b), plain(b.Mode), int64(b.Replicas), int64(b.Leaders), byteSize(b.Bytes), free, int64(b.MovesIn), int64(b.MovesOut))
+		brokers.add(int64(b.ID), upOrDown(b), text.OneLine(b.Mode), int64(b.Replicas), int64(b.Leaders), text.Size(b.Bytes), free, int64(b.MovesIn), int64(b.MovesOut))
 	}
 	fmt.Fprintln(w)
 	_ = brokers.write(w) // Flush has the error
 	moves := &table{head: []string{"PARTITION", "FROM", "TO", "REASON", "PROGRESS"}}
 	for _, m := range s.Moves {
 		if m.Running && len(moves.rows) < shownRows {
-			moves.add(plain(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), plain(string(m.Reason)), progress(m.Progress))
+			moves.add(text.OneLine(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), text.OneLine(string(m.Reason)), progress(m.Progress))
 		}
 	}
 	if len(moves.rows) > 0 {
@@ -155,7 +155,7 @@ func upOrDown(b balance.BrokerStatus) string {
 	case b.Full:
 		state = "up, disk full"
 	case condition != metadata.Healthy && condition != metadata.InMaintenance: // the next column has the mode
-		state = "up, " + plain(b.Condition)
+		state = "up, " + text.OneLine(b.Condition)
 	}
 	switch {
 	case b.HealsInSeconds == nil:
@@ -210,12 +210,12 @@ func printPlan(out io.Writer, p *balance.Proposal) error {
 	w := bufio.NewWriter(out)
 	moves := &table{head: []string{"PARTITION", "FROM", "TO", "REASON", "SIZE"}, empty: "no moves are planned"}
 	for _, m := range p.Moves[:min(len(p.Moves), shownRows)] {
-		moves.add(plain(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), plain(string(m.Reason)), byteSize(m.Bytes))
+		moves.add(text.OneLine(partitionName(m.Topic, m.Partition)), idList(m.From), idList(m.To), text.OneLine(string(m.Reason)), text.Size(m.Bytes))
 	}
 	_ = moves.write(w) // Flush has the error
 	printMore(w, len(p.Moves)-shownRows, "move")
 	if len(p.Moves) > 0 {
-		fmt.Fprintf(w, "%s would copy %s%s\n", counted(len(p.Moves), "move"), byteSize(p.Bytes), within(p.SecondsLeft))
+		fmt.Fprintf(w, "%s would copy %s%s\n", text.Count(len(p.Moves), "move"), text.Size(p.Bytes), within(p.SecondsLeft))
 	}
 	fmt.Fprint(w, obstacleText(p.Blocked, p.Obstacles))
 	return w.Flush()
@@ -223,7 +223,7 @@ func printPlan(out io.Writer, p *balance.Proposal) error {
 
 func printMore(w io.Writer, n int, noun string) {
 	if n > 0 {
-		fmt.Fprintf(w, "and %s\n", counted(n, "more "+noun))
+		fmt.Fprintf(w, "and %s\n", text.Count(n, "more "+noun))
 	}
 }
 
@@ -232,7 +232,7 @@ func obstacleText(blocked int, listed []balance.Obstacle) string {
 	if blocked == 0 {
 		return ""
 	}
-	return counted(blocked, "replica") + " cannot move:\n" + obstacleLines(blocked, listed)
+	return text.Count(blocked, "replica") + " cannot move:\n" + obstacleLines(blocked, listed)
 }
 
 func obstacleLines(blocked int, listed []balance.Obstacle) string {
@@ -248,16 +248,16 @@ func obstacleLines(blocked int, listed []balance.Obstacle) string {
 			topics[o.Message] = append(topics[o.Message], o.Topic)
 		}
 	}
-	var text strings.Builder
+	var lines strings.Builder
 	for _, reason := range reasons {
 		names := topics[reason]
 		list := strings.Join(names[:min(len(names), shownRows)], ", ")
 		if len(names) > shownRows || blocked > len(listed) {
 			list += ", ..."
 		}
-		fmt.Fprintf(&text, "  %s: %s\n", plain(list), plain(reason))
+		fmt.Fprintf(&lines, "  %s: %s\n", text.OneLine(list), text.OneLine(reason))
 	}
-	return text.String()
+	return lines.String()
 }
 
 func progress(p balance.Progress) string {
@@ -273,13 +273,8 @@ func within(seconds int64) string {
 
 func roughly(seconds int64) string { return timeleft.Roughly(seconds) }
 
-func idList(ids []int32) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(texts, ",")
-}
+// idList writes ids as a command takes them.
+func idList(ids []int32) string { return text.Join(ids, ",") }
 
 // poller paces a command that waits: quickly at first, because small drains end at once.
 type poller struct{ polls int }

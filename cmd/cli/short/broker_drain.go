@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reason"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
@@ -73,7 +74,7 @@ func (t *brokerTask) startDrain(w *webClient, ids []int32) error {
 	if err := t.replaceMode(ids, metadata.ModeDrain); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "draining broker %s: %s with %s to move%s\n", idList(ids), counted(check.Replicas, "replica"), byteSize(check.Bytes), within(check.SecondsLeft))
+	fmt.Fprintf(t.out, "draining broker %s: %s with %s to move%s\n", idList(ids), text.Count(check.Replicas, "replica"), text.Size(check.Bytes), within(check.SecondsLeft))
 	if check.Replicas > 0 {
 		fmt.Fprintf(t.out, "to stop the drain, run: gregor broker resume %s\n", arguments(ids))
 	}
@@ -120,7 +121,7 @@ func drainStateOf(s *balance.Status, ids []int32) (d drainState) {
 	if s.State == balance.Paused {
 		d.notes += "the balancer is paused; gregor balance resume continues the drain\n"
 	} else if s.State == balance.Waiting && s.Waiting != "" {
-		d.notes += plain(s.Waiting) + "\n"
+		d.notes += text.OneLine(s.Waiting) + "\n"
 	}
 	return d
 }
@@ -151,7 +152,7 @@ func (t *brokerTask) awaitDrain(w *webClient, ids []int32) error {
 		case stopped >= stoppedResponses:
 			return "", "", errResumed(d.resumed)
 		}
-		return fmt.Sprintf("%s left; %s", counted(d.replicas, "replica"), progress(d.progress)), d.notes, nil
+		return fmt.Sprintf("%s left; %s", text.Count(d.replicas, "replica"), progress(d.progress)), d.notes, nil
 	})
 }
 
@@ -186,7 +187,7 @@ func (b *balancing) newRemove() *cobra.Command {
 					"gregor kafka-metadata-quorum remove-controller, or only move its replicas with gregor broker drain %d", id, id)
 			}
 			if n := duties.Replicas[id]; n > 0 && slices.Contains(unknown, id) {
-				return fmt.Errorf("broker %d is not registered, but is still assigned %s. Reassign them with gregor kafka-reassign-partitions", id, counted(n, "replica"))
+				return fmt.Errorf("broker %d is not registered, but is still assigned %s. Reassign them with gregor kafka-reassign-partitions", id, text.Count(n, "replica"))
 			}
 		}
 		if len(known) > 0 {
@@ -255,7 +256,7 @@ func (t *brokerTask) unregister(w *webClient, id int32) error {
 			}
 			asked = true
 		case rejected && !kerr.IsRetriable(kerr.ErrorForCode(rejection.Code)), time.Since(heard) > outlasted:
-			return fmt.Errorf("broker %d: %s", id, plain(err.Error()))
+			return fmt.Errorf("broker %d: %s", id, text.OneLine(err.Error()))
 		}
 		if !p.wait(t.cmd) {
 			return fmt.Errorf("interrupted. Broker %d is drained and still registered: repeat the command, or run gregor broker resume %d", id, id)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func newClient(f *flags) *cobra.Command {
@@ -38,7 +39,7 @@ func (f *flags) askAboutClients(ctx context.Context, path string, query url.Valu
 	if errors.Is(err, errors.ErrUnsupported) {
 		return errNoClientTable
 	} else if err != nil {
-		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
+		return fmt.Errorf("%s (%s)", text.OneLine(err.Error()), whereBrokersAre)
 	}
 	defer conn.Close()
 	err = web.Do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, response)
@@ -148,7 +149,7 @@ func (f *flags) printApplications(out io.Writer, report *clients.Report) error {
 			a.Objects(clients.Writes), a.Objects(clients.Reads), a.Objects(clients.UsesGroup), a.Objects(clients.Runs), a.IdleMs(),
 		}
 		all = append(all, l)
-		lines.add(plain(l.Name), userCell(l.ID), int64(len(l.Hosts)), int64(l.Connections),
+		lines.add(text.OneLine(l.Name), userCell(l.ID), int64(len(l.Hosts)), int64(l.Connections),
 			firstNames(l.Writes), firstNames(l.Reads), firstNames(l.Groups), firstNames(l.Software), lastSeen(l.IdleMs))
 	}
 	lines.fit(out, "WRITES", "READS", "GROUPS", "SOFTWARE", "USER")
@@ -165,7 +166,7 @@ func topicClientsTable(rows []clients.Row) *table {
 	for _, verb := range []clients.Verb{clients.Writes, clients.Reads} {
 		for _, r := range rows {
 			if r.Verb == verb {
-				lines.add(plain(r.Name), userCell(r.ID), string(verb), byteSize(r.Bytes), byteSize(int64(r.ByteRate)), int64(r.Open), lastSeen(r.IdleMs))
+				lines.add(text.OneLine(r.Name), userCell(r.ID), string(verb), text.Size(r.Bytes), text.Size(int64(r.ByteRate)), int64(r.Open), lastSeen(r.IdleMs))
 			}
 		}
 	}
@@ -230,7 +231,7 @@ func (f *flags) applicationNames(cmd *cobra.Command) (names []string) {
 }
 
 func writeApplication(out io.Writer, a clients.Application) error {
-	fmt.Fprintln(out, strings.TrimSpace(plain(a.Name+"  "+a.User)))
+	fmt.Fprintln(out, strings.TrimSpace(text.OneLine(a.Name+"  "+a.User)))
 	if isTerminal(out) { // scripts rely on the single table
 		return writeSections(out, a)
 	}
@@ -239,9 +240,9 @@ func writeApplication(out io.Writer, a clients.Application) error {
 		for _, r := range a.Of(verb) {
 			bytes, byteRate := "-", "-"
 			if r.Bytes > 0 {
-				bytes, byteRate = byteSize(r.Bytes), byteSize(int64(r.ByteRate))
+				bytes, byteRate = text.Size(r.Bytes), text.Size(int64(r.ByteRate))
 			}
-			lines.add(string(verb), plain(r.Object), r.Count, rateCell(r.Rate), bytes, byteRate, int64(r.Open), lastSeen(r.IdleMs))
+			lines.add(string(verb), text.OneLine(r.Object), r.Count, rateCell(r.Rate), bytes, byteRate, int64(r.Open), lastSeen(r.IdleMs))
 		}
 	}
 	return lines.write(out)
@@ -253,13 +254,13 @@ func writeClientErrors(out io.Writer, all []clients.Error) error {
 	}
 	lines := &table{head: []string{"ERROR", "USER", "REQUEST", "ABOUT", "TIMES", "SEEN"}}
 	for _, e := range all {
-		lines.add(e.Kind, userCell(e.ID), cmp.Or(e.Request, "-"), cmp.Or(plain(e.About), "-"), int64(e.Count), lastSeen(e.IdleMs))
+		lines.add(e.Kind, userCell(e.ID), cmp.Or(e.Request, "-"), cmp.Or(text.OneLine(e.About), "-"), int64(e.Count), lastSeen(e.IdleMs))
 	}
 	fmt.Fprintln(out)
 	return lines.write(out)
 }
 
-func userCell(id clients.ID) string { return cmp.Or(plain(id.UserName()), "-") }
+func userCell(id clients.ID) string { return cmp.Or(text.OneLine(id.UserName()), "-") }
 
 func rateCell(rate float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", rate), ".0") }
 
@@ -270,7 +271,7 @@ func firstNames(names []string) string {
 	for shown < len(names) && len(strings.Join(names[:shown+1], ",")) <= width {
 		shown++
 	}
-	cell := plain(strings.Join(names[:shown], ","))
+	cell := text.OneLine(strings.Join(names[:shown], ","))
 	if shown < len(names) {
 		cell += fmt.Sprintf(",+%d", len(names)-shown)
 	}

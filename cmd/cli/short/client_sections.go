@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // sectionHeads name the columns of each verb's table. A table without a head for its counts omits them.
@@ -49,12 +50,12 @@ func sectionTable(verb clients.Verb, rows []clients.Row) *table {
 	}
 	lines.head = append(lines.head, "CONNS", heads.last)
 	for _, r := range rows {
-		cells := []any{plain(r.Object)}
+		cells := []any{text.OneLine(r.Object)}
 		if heads.counts != "" {
 			cells = append(cells, r.Count, rateCell(r.Rate))
 		}
 		if heads.bytes != "" {
-			cells = append(cells, byteSize(r.Bytes), byteSize(int64(r.ByteRate)))
+			cells = append(cells, text.Size(r.Bytes), text.Size(int64(r.ByteRate)))
 		}
 		lines.add(append(cells, int64(r.Open), lastSeen(r.IdleMs))...)
 	}

@@ -121,7 +121,7 @@ func TestQuotas(t *testing.T) {
 		{"quota set producer_byte_rate=1MB", "", "error: say whose"},
 		{"quota set --user= producer_byte_rate=1MB", "", "error: --user takes one name"},
 		{"quota set --user a producer_rate=1", "", "error: there is no quota producer_rate"},
-		{"quota set --user a producer_byte_rate=1MB/s,consumer_byte_rate=1MiB", "", "1048576 B/s;a - - producer_byte_rate 1 MB/s;$"},
+		{"quota set --user a producer_byte_rate=1MB/s,consumer_byte_rate=1MiB", "", "1048576 B/s;a - - producer_byte_rate 1.0 MB/s;$"},
 		{"quota set --user a --default-client-id request_percentage=12.5", "", `a \(default\) - request_percentage 12.5;$`},
 		{"quota set --ip 192.0.2.7 connection_creation_rate=10", "", "10;$"},
 		{"quota delete --user a request_percentage", "", "error: no such quota"},

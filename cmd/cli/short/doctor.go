@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func newDoctor(f *flags) *cobra.Command {
@@ -57,7 +57,7 @@ func newDoctor(f *flags) *cobra.Command {
 				err = writeReport(cmd.OutOrStdout(), report)
 			}
 			if problems > 0 {
-				return fmt.Errorf("found %s", diagnosis.Count(problems, "problem"))
+				return fmt.Errorf("found %s", text.Count(problems, "problem"))
 			}
 			return err
 		},
@@ -86,18 +86,18 @@ func writeReport(out io.Writer, r *diagnosis.Report) error {
 	if text := verdict(r); text != "" {
 		blocks = append(blocks, text+"\n")
 	}
-	line := func(label, text string) string {
-		if text == "" {
+	line := func(label, sentence string) string {
+		if sentence == "" {
 			return ""
 		}
-		return fmt.Sprintf("%-8s %s\n", label, access.OneLine(text))
+		return fmt.Sprintf("%-8s %s\n", label, text.OneLine(sentence))
 	}
 	for i, f := range append(cluster.Findings(), applications.Findings()...) {
 		if i == len(cluster.Problems)+len(cluster.Notes) {
 			blocks = append(blocks, "Applications:\n")
 		}
 		if f.Omitted > 0 {
-			f.Detail = strings.TrimSpace(f.Detail + " Not listed: " + diagnosis.Count(f.Omitted, "similar note") + ".")
+			f.Detail = strings.TrimSpace(f.Detail + " Not listed: " + text.Count(f.Omitted, "similar note") + ".")
 		}
 		blocks = append(blocks, line(strings.ToUpper(string(f.Severity)), f.Summary)+line("", f.Detail)+line("", "-> "+f.Cure))
 	}
@@ -106,8 +106,8 @@ func writeReport(out io.Writer, r *diagnosis.Report) error {
 	if len(r.Unchecked) > 0 {
 		fmt.Fprintln(w, "\nNot checked:")
 	}
-	for _, text := range r.Unchecked {
-		fmt.Fprintln(w, " ", access.OneLine(text))
+	for _, sentence := range r.Unchecked {
+		fmt.Fprintln(w, " ", text.OneLine(sentence))
 	}
 	return w.Flush()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // aimCure makes the commands in a cure reach the cluster that the doctor has examined.
@@ -39,5 +40,5 @@ func option(name, value string) string {
 	if value == "" {
 		return ""
 	}
-	return " " + name + " " + diagnosis.ShellWord(value)
+	return " " + name + " " + text.ShellWord(value)
 }

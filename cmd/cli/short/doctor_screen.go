@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/internal/manual"
@@ -122,7 +121,7 @@ func (s *reportScreen) showLine(label string, entry diagnosis.Entry, line string
 			id := text.Abbreviate(family.Mask(entry.Group), max(shortestID, len(entry.Group)+width-len(line)))
 			line = strings.ReplaceAll(line, entry.Group, id)
 		}
-		line = text.Shorten(access.OneLine(line), width)
+		line = text.Shorten(text.OneLine(line), width)
 	}
 	s.wrap(label, severityStyles[entry.Severity], line+similar, stylePlain)
 }
@@ -154,7 +153,7 @@ func (s *reportScreen) showSimilar(entry diagnosis.Entry) {
 		}
 	}
 	if count > 0 {
-		s.wrap("  ", stylePlain, strings.TrimSuffix(fmt.Sprintf("And %d similar: %s", count, diagnosis.List(names)), ": "), stylePlain)
+		s.wrap("  ", stylePlain, strings.TrimSuffix(fmt.Sprintf("And %d similar: %s", count, text.Few(names)), ": "), stylePlain)
 	}
 }
 
@@ -180,7 +179,7 @@ func (s *reportScreen) showCure(steps []diagnosis.Step) {
 		if command == "" {
 			continue
 		}
-		lines := []string{access.OneLine(command)}
+		lines := []string{text.OneLine(command)}
 		if !strings.Contains(command, "'") { // a line cannot be continued inside of quotes
 			lines = text.Wrap(lines[0], s.width-len(indent+`   \`))
 		}
@@ -200,21 +199,21 @@ func (s *reportScreen) showEnd(unchecked []string) {
 	if s.shortened {
 		hint := "For all details and cures, add --verbose, or --about and an application, a group or a topic."
 		if s.hidden > 0 {
-			hint = "Not shown: " + diagnosis.Count(s.hidden, "more note") + ". " + hint
+			hint = "Not shown: " + text.Count(s.hidden, "more note") + ". " + hint
 		}
 		s.separate(true)
 		s.wrap("", stylePlain, hint, styleFaint)
 	}
 }
 
-// glue stands for the spaces of a command within a sentence, so that no line ends there. access.OneLine has escaped it in users' text.
+// glue stands for the spaces of a command within a sentence, so that no line ends there. text.OneLine has escaped it in users' text.
 const glue = "\x00"
 
 var gluedCommand = regexp.MustCompile(`gregor\x00[\w\x00/-]+`)
 
 // wrap writes a text after a label, and indents its other lines. A page of the manual becomes the command that shows it.
 func (s *reportScreen) wrap(label, labelStyle, paragraph, style string) {
-	paragraph = manual.Reference.ReplaceAllStringFunc(access.OneLine(paragraph), func(page string) string {
+	paragraph = manual.Reference.ReplaceAllStringFunc(text.OneLine(paragraph), func(page string) string {
 		return strings.ReplaceAll(manual.Command(page), " ", glue)
 	})
 	indent := len([]rune(label))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -42,7 +43,7 @@ func (f *following) setForwarding(cmd *cobra.Command, name string, req follow.Fo
 
 func printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(w, "warning:", plain(warning))
+		fmt.Fprintln(w, "warning:", text.OneLine(warning))
 	}
 }
 
@@ -84,9 +85,9 @@ func (f *following) moveGroup(cmd *cobra.Command, link string, req follow.MoveGr
 		return err
 	}
 	if plan.AlreadyThere {
-		fmt.Fprintf(out, "The group %s keeps the offsets that it has at %s.\n", plain(req.Group), destination)
+		fmt.Fprintf(out, "The group %s keeps the offsets that it has at %s.\n", text.OneLine(req.Group), destination)
 	} else {
-		fmt.Fprintf(out, "The group %s moves from %s to %s with %s.\n", plain(req.Group), origin, destination, counted(len(plan.Offsets), "offset"))
+		fmt.Fprintf(out, "The group %s moves from %s to %s with %s.\n", text.OneLine(req.Group), origin, destination, text.Count(len(plan.Offsets), "offset"))
 	}
 	if err := printMovedOffsets(out, plan.Offsets); err != nil {
 		return err
@@ -112,7 +113,7 @@ func printMovedOffsets(out io.Writer, offsets []follow.MovedOffset) error {
 	}
 	lines := &table{head: []string{"TOPIC", "PARTITION", "OFFSET"}}
 	for _, o := range offsets {
-		lines.add(plain(o.Topic), int64(o.Partition), o.Offset)
+		lines.add(text.OneLine(o.Topic), int64(o.Partition), o.Offset)
 	}
 	return lines.write(out)
 }
@@ -149,7 +150,7 @@ func printMigration(w io.Writer, s *follow.Status) {
 		fmt.Fprintln(w, "topics whose records the source does not get:", nameList(m.TopicsOnlyHere))
 	}
 	if m.Forward && s.Switch.Failure != "" {
-		fmt.Fprintf(w, "moved applications keep working; to stop sending other clients back, repeat gregor follow update %s --forward\n", plain(s.Name))
+		fmt.Fprintf(w, "moved applications keep working; to stop sending other clients back, repeat gregor follow update %s --forward\n", text.OneLine(s.Name))
 	}
 }
 
@@ -159,7 +160,7 @@ func nameList(names []string) string {
 	case len(names) == 0:
 		return "-"
 	case len(names) > most:
-		return fmt.Sprintf("%s and %d more, which --json lists", nameList(names[:most]), len(names)-most)
+		return text.OneLine(text.List(names, most)) + ", which --json lists"
 	}
-	return plain(strings.Join(names, ", "))
+	return text.OneLine(strings.Join(names, ", "))
 }

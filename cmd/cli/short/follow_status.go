@@ -7,12 +7,11 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -57,11 +56,11 @@ func printJSON(out io.Writer, value any) error {
 
 func printInspection(out io.Writer, s *follow.Survey, dry bool) error {
 	w := bufio.NewWriter(out)
-	fmt.Fprintf(w, "%s, %s, %s, %s\n", plain(s.Release), counted(s.Brokers, "broker"), counted(s.Topics, "topic"), counted(s.Partitions, "partition"))
+	fmt.Fprintf(w, "%s, %s, %s, %s\n", text.OneLine(s.Release), text.Count(s.Brokers, "broker"), text.Count(s.Topics, "topic"), text.Count(s.Partitions, "partition"))
 	var whole []string
 	for _, p := range s.Parts {
 		if isWhole(p) {
-			whole = append(whole, plain(p.Name))
+			whole = append(whole, text.OneLine(p.Name))
 		}
 	}
 	if len(whole) > 0 {
@@ -87,7 +86,7 @@ func printLacking(w io.Writer, parts []follow.Part) {
 		if p.Note != "" {
 			line += " (" + p.Note + ")"
 		}
-		fmt.Fprintln(w, plain(line))
+		fmt.Fprintln(w, text.OneLine(line))
 	}
 }
 
@@ -102,7 +101,7 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 		if len(s.Troubles) > 0 {
 			first = describeProblem(s.Troubles[0])
 		}
-		lines.add(plain(s.Name), plain(state), int64(s.Partitions), tenths(s.SecondsBehind), s.RecordsBehind, perSecond(s.BytesPerSecond), first)
+		lines.add(text.OneLine(s.Name), text.OneLine(state), int64(s.Partitions), tenths(s.SecondsBehind), s.RecordsBehind, perSecond(s.BytesPerSecond), first)
 	}
 	err := lines.write(w)
 	for _, s := range all {
@@ -118,21 +117,21 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 			fmt.Fprintln(w, "each broker copies up to", perSecond(s.Rate))
 		}
 		if s.Awaited != "" {
-			fmt.Fprintln(w, "the cutover waits:", plain(s.Awaited))
+			fmt.Fprintln(w, "the cutover waits:", text.OneLine(s.Awaited))
 		}
 		if s.Switch.Failure != "" {
-			fmt.Fprintln(w, "the last cutover was given up:", plain(s.Switch.Failure))
+			fmt.Fprintln(w, "the last cutover was given up:", text.OneLine(s.Switch.Failure))
 			fmt.Fprintln(w, "clients of the source that connect here are sent back to their bootstrap address")
 		}
 		if s.Strays > 0 {
-			count := counted(s.Strays, "record")
+			count := text.Count(s.Strays, "record")
 			if s.MoreStrays {
 				count = "at least " + count
 			}
-			fmt.Fprintf(w, "the source got %s after the cutover: gregor follow strays %s\n", count, plain(s.Name))
+			fmt.Fprintf(w, "the source got %s after the cutover: gregor follow strays %s\n", count, text.OneLine(s.Name))
 		}
 		if s.StraysUnknown != "" {
-			fmt.Fprintln(w, "the number of strays is unknown:", plain(s.StraysUnknown))
+			fmt.Fprintln(w, "the number of strays is unknown:", text.OneLine(s.StraysUnknown))
 		}
 		printMigration(w, &s)
 		if withTopics && err == nil {
@@ -156,17 +155,17 @@ func printFirstCopy(w io.Writer, c *follow.FirstCopy) {
 	if c.SecondsLeft > 0 {
 		left = "about " + roughly(c.SecondsLeft) + " left"
 	}
-	fmt.Fprintf(w, "first copy: %d%% of %s, %s\n", int(100*float64(c.RecordsDone)/float64(total)), counted(total, "record"), left)
+	fmt.Fprintf(w, "first copy: %d%% of %s, %s\n", int(100*float64(c.RecordsDone)/float64(total)), text.Count(total, "record"), left)
 }
 
 func topicLines(s *follow.Status) *table {
 	lines := &table{head: []string{"TOPIC", "STATE", "PARTITIONS", "BEHIND", "RECORDS BEHIND"}, empty: "no topics"}
 	for _, t := range s.Topics {
-		state := plain(string(s.State))
+		state := text.OneLine(string(s.State))
 		if t.Gone {
 			state = "gone at the source"
 		}
-		lines.add(plain(t.Name), state, int64(t.Partitions), tenths(t.SecondsBehind), t.RecordsBehind)
+		lines.add(text.OneLine(t.Name), state, int64(t.Partitions), tenths(t.SecondsBehind), t.RecordsBehind)
 	}
 	return lines
 }
@@ -174,52 +173,17 @@ func topicLines(s *follow.Status) *table {
 func describeProblem(t follow.Trouble) string {
 	switch {
 	case t.Topic == "":
-		return plain(t.What)
+		return text.OneLine(t.What)
 	case t.Partition < 0:
-		return plain(t.Topic + ": " + t.What)
+		return text.OneLine(t.Topic + ": " + t.What)
 	}
-	return partitionName(t.Topic, t.Partition) + ": " + plain(t.What)
+	return partitionName(t.Topic, t.Partition) + ": " + text.OneLine(t.What)
 }
 
 func partitionName(topic string, partition int32) string {
-	return fmt.Sprintf("%s-%d", plain(topic), partition)
+	return fmt.Sprintf("%s-%d", text.OneLine(topic), partition)
 }
 
 func tenths(seconds float64) string { return fmt.Sprintf("%.1f s", seconds) }
 
-func perSecond(bytes int64) string { return byteSize(bytes) + "/s" }
-
-func byteSize(bytes int64) string {
-	n, unit := float64(bytes), 0
-	for ; n >= 999.5 && unit < 4; unit++ {
-		n /= 1000
-	}
-	digits := 0
-	if n < 99.95 {
-		digits = 1
-	}
-	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', digits, 64), ".0") + " " + []string{"B", "kB", "MB", "GB", "TB"}[unit]
-}
-
-func counted[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// plain keeps the source's text on one line, and from commanding a terminal. Errors need that too:
-// they do not pass through the session.
-func plain(text string) string {
-	var b strings.Builder
-	for len(text) > 0 {
-		r, size := utf8.DecodeRuneInString(text)
-		if char := text[:size]; strconv.IsGraphic(r) && utf8.ValidString(char) {
-			b.WriteString(char)
-		} else {
-			b.WriteString(strings.Trim(strconv.Quote(char), `"`))
-		}
-		text = text[size:]
-	}
-	return b.String()
-}
+func perSecond(bytes int64) string { return text.Size(bytes) + "/s" }

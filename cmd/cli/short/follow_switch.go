@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/follow"
 )
 
@@ -116,7 +117,7 @@ func (f *following) tellAwaited(ctx context.Context) (stop func()) {
 			for _, s := range all.Links {
 				if s.Awaited != "" && s.Awaited != last {
 					last = s.Awaited
-					fmt.Fprintln(f.session.Err, "waiting:", plain(last))
+					fmt.Fprintln(f.session.Err, "waiting:", text.OneLine(last))
 				}
 			}
 		}
@@ -131,7 +132,7 @@ func (f *following) tellAwaited(ctx context.Context) (stop func()) {
 const mostWriters = 20
 
 func notSwitched(name string, r *follow.SwitchResult, clientsMoved bool) error {
-	lines := []string{"not switched: " + plain(r.Refusal)}
+	lines := []string{"not switched: " + text.OneLine(r.Refusal)}
 	for _, w := range r.Writers[:min(len(r.Writers), mostWriters)] {
 		who := "no producer id"
 		if w.ProducerID >= 0 {
@@ -140,7 +141,7 @@ func notSwitched(name string, r *follow.SwitchResult, clientsMoved bool) error {
 		lines = append(lines, fmt.Sprintf("  %s (%s, %.0f s ago)", partitionName(w.Topic, w.Partition), who, w.SecondsAgo))
 	}
 	if more := len(r.Writers) - mostWriters; more > 0 {
-		lines = append(lines, fmt.Sprintf("  and %d more", more))
+		lines = append(lines, "  "+text.AndMore(more))
 	}
 	next := "Nothing was changed: the link still follows. gregor follow status shows its errors."
 	if len(r.Writers) > 0 {
@@ -159,13 +160,13 @@ func printSwitch(out io.Writer, name string, r *follow.SwitchResult) error {
 	after := func(ms int64) string { return tenths(float64(max(0, ms-s.AskedMs)) / 1000) }
 	fmt.Fprintf(w, "closed %s   awaited %s   own %s\n", after(s.AskedMs), after(s.FrozenMs), after(s.OwnMs))
 	for _, warning := range r.Warnings {
-		fmt.Fprintln(w, "warning:", plain(warning))
+		fmt.Fprintln(w, "warning:", text.OneLine(warning))
 	}
 	if s.Aborted > 0 {
-		fmt.Fprintln(w, "aborted:", counted(s.Aborted, "open transaction"))
+		fmt.Fprintln(w, "aborted:", text.Count(s.Aborted, "open transaction"))
 	}
 	if s.Lowered > 0 {
-		fmt.Fprintln(w, "lowered to the end of the log:", counted(s.Lowered, "committed offset"))
+		fmt.Fprintln(w, "lowered to the end of the log:", text.Count(s.Lowered, "committed offset"))
 	}
 	if len(r.Missing) > 0 {
 		fmt.Fprintln(w, "These partitions may have more at the source:")
@@ -244,10 +245,10 @@ func printLateWrites(out io.Writer, name string, s *follow.Strays, written, filt
 		fmt.Fprintln(w, "These are only the first.")
 	}
 	if s.Written > 0 {
-		fmt.Fprintln(w, counted(s.Written, "record"), "written here")
+		fmt.Fprintln(w, text.Count(s.Written, "record"), "written here")
 	}
 	for _, warning := range s.Warnings {
-		fmt.Fprintln(w, "warning:", plain(warning))
+		fmt.Fprintln(w, "warning:", text.OneLine(warning))
 	}
 	if !written && len(s.Records) > 0 && filtered {
 		fmt.Fprintln(w, "To append them here, repeat the command with --write.")
@@ -266,8 +267,8 @@ func beginning(b []byte) string {
 	count := 0
 	for at := range string(b) {
 		if count++; count > most {
-			return plain(string(b[:at])) + "..."
+			return text.OneLine(string(b[:at])) + "..."
 		}
 	}
-	return plain(string(b))
+	return text.OneLine(string(b))
 }

@@ -8,9 +8,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // history is empty if the coordinator keeps none, so that the command also describes the groups of Apache Kafka.
@@ -30,7 +30,7 @@ func writeHistory(out io.Writer, events []diagnosis.GroupEvent) error {
 	}
 	lines := &table{head: []string{"TIME", "EVENT", "CLIENT", "HOST", "DETAILS"}}
 	for _, e := range events {
-		lines.add(e.Time.Local().Format(time.DateTime), e.Event, cmp.Or(access.OneLine(e.Client), "-"), cmp.Or(e.Host, "-"), access.OneLine(e.Details()))
+		lines.add(e.Time.Local().Format(time.DateTime), e.Event, cmp.Or(text.OneLine(e.Client), "-"), cmp.Or(e.Host, "-"), text.OneLine(e.Details()))
 	}
 	fmt.Fprintln(out)
 	return lines.write(out)

@@ -96,11 +96,3 @@ func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.Topi
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
-
-func ids(list []int32) string {
-	var out []string
-	for _, id := range list {
-		out = append(out, strconv.Itoa(int(id)))
-	}
-	return strings.Join(out, ",")
-}

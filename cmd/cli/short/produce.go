@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/schemas"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func newProduce(f *flags) *cobra.Command {
@@ -146,7 +147,7 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	err = cmp.Or(to.flush(ctx), err)
 	stopProgress()
 	if skipped := p.aborted.Load(); skipped > 0 {
-		fmt.Fprintf(p.session.Err, "%s of aborted transactions skipped; --include-aborted writes such records\n", recordCount(skipped))
+		fmt.Fprintf(p.session.Err, "%s of aborted transactions skipped; --include-aborted writes such records\n", text.Count(skipped, "record"))
 	}
 	return to.summarize(p.session.Err, err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // delivery writes the records of produce, and counts what became of them.
@@ -146,7 +147,7 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.echo == nil || cmp.Or(d.failed, err) != nil {
-		summary := fmt.Sprintf("%s %s to %s", recordCount(d.progress.records.Load()), d.verb(), d.topic)
+		summary := fmt.Sprintf("%s %s to %s", text.Count(d.progress.records.Load(), "record"), d.verb(), d.topic)
 		if d.tombstones > 0 {
 			summary += fmt.Sprintf(", including %d with a null value (tombstones)", d.tombstones)
 		}
@@ -154,7 +155,7 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 	}
 	if d.moved > 0 {
 		fmt.Fprintf(out, "warning: %s with a key went to another partition than the input names; --keep-partitions keeps the partitions, "+
-			"which a tombstone needs to delete its key\n", recordCount(d.moved))
+			"which a tombstone needs to delete its key\n", text.Count(d.moved, "record"))
 	}
 	if d.unconfirmed > 0 {
 		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // terminal is the output of a cli.Session that a person watches.
@@ -57,12 +59,5 @@ func (p *recordProgress) line(verb string, elapsed time.Duration) string {
 	if expected := p.expected.Load(); expected > 0 {
 		verb += fmt.Sprintf(" (%d%%)", 100*records/expected)
 	}
-	return fmt.Sprintf("%s %s, %.1f MB, %.0f records/s", recordCount(records), verb, float64(p.bytes.Load())/1e6, float64(records)/elapsed.Seconds())
-}
-
-func recordCount(n int64) string {
-	if n == 1 {
-		return "1 record"
-	}
-	return fmt.Sprintf("%d records", n)
+	return fmt.Sprintf("%s %s, %.1f MB, %.0f records/s", text.Count(records, "record"), verb, float64(p.bytes.Load())/1e6, float64(records)/elapsed.Seconds())
 }

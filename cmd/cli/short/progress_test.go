@@ -52,7 +52,7 @@ func TestAnUndeleteShowsItsProgress(t *testing.T) {
 			io.WriteString(w, `[{"kind":"undelete","subject":"copy","bytesDone":1000000,"bytesLeft":3000000,"secondsLeft":600}]`)
 			return
 		}
-		if line := <-screen.lines; line != "Downloading the replicas: 25% of 4 MB, about 10 min left" {
+		if line := <-screen.lines; line != "Downloading the replicas: 25% of 4.0 MB, about 10 min left" {
 			t.Errorf("the status is %q", line)
 		}
 		io.WriteString(w, `{"topic":"copy"}`)

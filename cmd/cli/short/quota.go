@@ -19,7 +19,6 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -196,7 +195,7 @@ func (f *flags) warnOfUnusedEntity(ctx context.Context, entity quotaEntity) {
 			why = "quotas take the name without " + userPrefix
 		case kind == clientEntity:
 			if ids := f.clientIDsOf(ctx, *name); len(ids) > 0 && !slices.Contains(ids, *name) {
-				why = "a quota needs the whole client id, and this application uses " + plain(diagnosis.List(ids))
+				why = "a quota needs the whole client id, and this application uses " + text.OneLine(text.Few(ids))
 			}
 		}
 		if why != "" {
@@ -261,7 +260,7 @@ func newQuotaDelete(f *flags) *cobra.Command {
 				if err := entity.alter(ctx, admin, changes); err != nil {
 					return err
 				}
-				defer fmt.Fprintln(f.session.Err, counted(len(rows), "quota"), "deleted")
+				defer fmt.Fprintln(f.session.Err, text.Count(len(rows), "quota"), "deleted")
 				return f.printQuotas(cmd.OutOrStdout(), rows)
 			})
 		},
@@ -276,7 +275,7 @@ func (f *flags) printQuotas(out io.Writer, rows []quotaRow) error {
 	for _, r := range rows {
 		value := strconv.FormatFloat(r.Value, 'f', -1, 64)
 		if text.IsSize(r.Quota) && r.Value < math.MaxInt64 {
-			size := byteSize(int64(r.Value))
+			size := text.Size(int64(r.Value))
 			if text.PlainValue(r.Quota, size) != value { // a rounded value could not be set again
 				size = value + " B"
 			}

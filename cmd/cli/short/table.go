@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // table is aligned text. Cells of numbers stand on the right.
@@ -90,8 +92,8 @@ func (t *table) fit(out io.Writer, flexible ...string) {
 	}
 	for _, row := range t.rows {
 		for _, i := range columns {
-			if cell, width := []rune(cellText(row[i])), widths[i]; len(cell) > width {
-				row[i] = string(cell[:width/2]) + "…" + string(cell[len(cell)-(width-1)/2:])
+			if cell := cellText(row[i]); utf8.RuneCountInString(cell) > widths[i] {
+				row[i] = text.Abbreviate(cell, widths[i])
 			}
 		}
 	}

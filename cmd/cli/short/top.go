@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 const (
@@ -72,7 +73,7 @@ func (f *flags) top(ctx context.Context, out io.Writer, by *grouping) error {
 				return err
 			}
 			if more := len(loads) - len(lines.rows); more > 0 {
-				fmt.Fprintf(out, "and %d more\n", more)
+				fmt.Fprintln(out, text.AndMore(more))
 			}
 		}
 		earlier, askedEarlier = report, asked
@@ -97,7 +98,7 @@ func loadsOf(rows []clients.Row) ([]applicationLoad, *table) {
 			connects.Rate, connects.Open, a.Mostly(clients.Requests).Object,
 		}
 		loads = append(loads, l)
-		lines.add(plain(l.Name), userCell(l.ID), byteSize(int64(l.BytesIn)), byteSize(int64(l.BytesOut)),
+		lines.add(text.OneLine(l.Name), userCell(l.ID), text.Size(int64(l.BytesIn)), text.Size(int64(l.BytesOut)),
 			rateCell(l.Requests), rateCell(l.Connects), int64(l.Connections), cmp.Or(l.Mostly, "-"))
 	}
 	return loads, lines

@@ -227,7 +227,7 @@ func newTopicDescribe(f *flags) *cobra.Command {
 						if p.Leader < 0 {
 							leader = "none"
 						}
-						lines.add(int64(p.Partition), leader, ids(p.Replicas), ids(p.ISR), unless(admin.Missed(at), starts[at]), unless(admin.Missed(at), ends[at]))
+						lines.add(int64(p.Partition), leader, idList(p.Replicas), idList(p.ISR), unless(admin.Missed(at), starts[at]), unless(admin.Missed(at), ends[at]))
 					}
 					all = append(all, d)
 					if f.output == "json" {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // purge is what gregor topic purge does to each topic.
@@ -79,7 +80,7 @@ func (p *purge) run(ctx context.Context, admin *cli.Admin, topics []string, out 
 		total += row.NewStart - row.OldStart
 	}
 	if !p.confirmed {
-		if err := p.confirmChange(ctx, "Delete", "up to "+recordCount(total), purgeTable(planned)); err != nil {
+		if err := p.confirmChange(ctx, "Delete", "up to "+text.Count(total, "record"), purgeTable(planned)); err != nil {
 			return err
 		}
 	}
@@ -99,7 +100,7 @@ func (p *purge) run(ctx context.Context, admin *cli.Admin, topics []string, out 
 	}
 	switch {
 	case len(failed) == 0 && !p.confirmed && p.output != "json": // the user has just seen the table
-		fmt.Fprintln(out, counted(len(purged), "partition"), "purged")
+		fmt.Fprintln(out, text.Count(len(purged), "partition"), "purged")
 	case len(purged) > 0:
 		err = p.print(out, purged, purgeTable(purged))
 	}

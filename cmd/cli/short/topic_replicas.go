@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -88,7 +89,7 @@ func (t *factorTask) rows(change *balance.FactorChange) []topicChange {
 }
 
 func (t *factorTask) confirm(change *balance.FactorChange) error {
-	err := t.confirmChange(t.cmd.Context(), "Remove", counted(change.Removed, "replica"), changesTable(t.rows(change)))
+	err := t.confirmChange(t.cmd.Context(), "Remove", text.Count(change.Removed, "replica"), changesTable(t.rows(change)))
 	t.AllowRemoval = err == nil
 	return err
 }
@@ -99,12 +100,12 @@ func (t *factorTask) explainChange(change *balance.FactorChange) {
 		adding, removing = "would add", "would remove"
 	}
 	if change.Removed > 0 {
-		fmt.Fprintln(out, removing, counted(change.Removed, "replica"))
+		fmt.Fprintln(out, removing, text.Count(change.Removed, "replica"))
 	}
 	if change.Added == 0 {
 		return
 	}
-	fmt.Fprintf(out, "%s %s with %s to copy%s\n", adding, counted(change.Added, "replica"), byteSize(change.Bytes), within(change.SecondsLeft))
+	fmt.Fprintf(out, "%s %s with %s to copy%s\n", adding, text.Count(change.Added, "replica"), text.Size(change.Bytes), within(change.SecondsLeft))
 	if t.Replicas > 2 && slices.ContainsFunc(change.Topics, func(topic balance.TopicFactor) bool { return topic.MinISR == 1 }) {
 		fmt.Fprintln(out, "some of these topics have min.insync.replicas=1. To raise the default, run:\n"+
 			"  gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --add-config min.insync.replicas=2")
@@ -112,7 +113,7 @@ func (t *factorTask) explainChange(change *balance.FactorChange) {
 	switch {
 	case t.wait || t.DryRun:
 	case change.Waiting != "":
-		fmt.Fprintln(out, "the copying waits, because", plain(change.Waiting))
+		fmt.Fprintln(out, "the copying waits, because", text.OneLine(change.Waiting))
 	default:
 		fmt.Fprintln(out, "gregor balance status shows the progress")
 	}
@@ -135,13 +136,13 @@ func (t *factorTask) await() error {
 		if left == 0 {
 			return "", "", nil
 		}
-		line = counted(left, "partition") + " left"
+		line = text.Count(left, "partition") + " left"
 		if s.BytesLeft > 0 {
 			line += "; " + progress(s.Progress)
 		}
 		obstacles := slices.DeleteFunc(s.Obstacles, func(o balance.Obstacle) bool { return !t.concerns(o.Topic) })
 		if notes = obstacleText(len(obstacles), obstacles); s.State != balance.Moving && s.Waiting != "" {
-			notes += plain(s.Waiting) + "\n"
+			notes += text.OneLine(s.Waiting) + "\n"
 		}
 		return line, notes, nil
 	})
@@ -157,6 +158,6 @@ func (t *factorTask) await() error {
 	if len(rest.Topics) > 0 {
 		return fmt.Errorf("topic %q has another replication factor, because it was created or changed meanwhile; repeat the command", rest.Topics[0].Topic)
 	}
-	fmt.Fprintln(t.session.Err, "all partitions have", counted(t.Replicas, "replica"))
+	fmt.Fprintln(t.session.Err, "all partitions have", text.Count(t.Replicas, "replica"))
 	return nil
 }

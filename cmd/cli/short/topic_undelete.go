@@ -98,26 +98,26 @@ type undeleted struct {
 
 func (done *undeleted) print(out, warnings io.Writer) error {
 	for _, line := range slices.Concat(done.Behind, done.Missing) {
-		fmt.Fprintln(warnings, "warning:", plain(line))
+		fmt.Fprintln(warnings, "warning:", text.OneLine(line))
 	}
 	if done.FormerReplicationFactor > 0 {
 		fmt.Fprintf(warnings, "warning: %s has fewer replicas than its former replication factor of %d, because too few brokers are registered; "+
-			"check its min.insync.replicas, and raise the factor when you have added brokers\n", plain(done.Topic), done.FormerReplicationFactor)
+			"check its min.insync.replicas, and raise the factor when you have added brokers\n", text.OneLine(done.Topic), done.FormerReplicationFactor)
 	}
 	if done.OtherACLs {
-		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", plain(done.Topic))
+		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", text.OneLine(done.Topic))
 	}
-	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", plain(done.Topic), done.Time.UTC().Format(time.RFC3339))
+	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", text.OneLine(done.Topic), done.Time.UTC().Format(time.RFC3339))
 	if done.Records != nil {
 		fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, *done.Records)
 	}
 	for _, line := range done.PassedOver {
-		fmt.Fprintln(out, "Passed over:", plain(line))
+		fmt.Fprintln(out, "Passed over:", text.OneLine(line))
 	}
 	if err == nil && done.RetentionMs != nil {
 		_, err = fmt.Fprintf(out, "The topic has retention.ms=-1, so that its old records do not expire at once. To resume retention, run:\n"+
 			"  gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name %s --add-config retention.ms=%d\n",
-			plain(done.Topic), *done.RetentionMs)
+			text.OneLine(done.Topic), *done.RetentionMs)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/internal/tokensource"
 )
@@ -69,13 +70,13 @@ func (f *webClient) open(ctx context.Context) error {
 	})
 	switch {
 	case errors.Is(err, tokensource.ErrNoToken):
-		return errors.New(plain(err.Error()))
+		return errors.New(text.OneLine(err.Error()))
 	case errors.Is(err, cli.ErrNotSent) && f.command == cli.BrokerCommand:
-		return fmt.Errorf("%s (%s)", plain(err.Error()), whereBrokersAre)
+		return fmt.Errorf("%s (%s)", text.OneLine(err.Error()), whereBrokersAre)
 	case errors.Is(err, cli.ErrNotSent):
-		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, plain(err.Error()), whereBrokersAre, localHTTPAddress)
+		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, text.OneLine(err.Error()), whereBrokersAre, localHTTPAddress)
 	case err != nil:
-		return errors.New(plain(err.Error()))
+		return errors.New(text.OneLine(err.Error()))
 	}
 	if f.web.SendsToken() && f.web.Exposed() {
 		return fmt.Errorf("your token would go to %s without TLS: use https, or -b instead of --http", f.web.Host())
@@ -111,9 +112,9 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 	case err == nil:
 		return nil
 	case errors.Is(err, cli.ErrNotSent) && f.web.OverKafka(), errors.Is(err, tokensource.ErrNoToken):
-		return &explained{plain(err.Error()), err}
+		return &explained{text.OneLine(err.Error()), err}
 	case errors.Is(err, cli.ErrNotSent):
-		return &explained{fmt.Sprintf("no broker responds at %s (--http says where a broker's http.address is): %s", host, plain(err.Error())), err}
+		return &explained{fmt.Sprintf("no broker responds at %s (--http says where a broker's http.address is): %s", host, text.OneLine(err.Error())), err}
 	case rejected:
 		return &explained{f.explain(rejection), err}
 	case ctx.Err() != nil:
@@ -121,9 +122,9 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 	case limited.Err() != nil:
 		err = fmt.Errorf("%w from %s within %v (--timeout)", errNoResponse, host, limit)
 	case f.web.OverKafka():
-		err = fmt.Errorf("%w from %s: %s", errNoResponse, host, plain(err.Error()))
+		err = fmt.Errorf("%w from %s: %s", errNoResponse, host, text.OneLine(err.Error()))
 	default:
-		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errNoResponse, host, plain(err.Error()))
+		err = fmt.Errorf("%w from %s; is that a broker's http.address, and not its port for Kafka's clients? (%s)", errNoResponse, host, text.OneLine(err.Error()))
 	}
 	if method == http.MethodGet {
 		return err
@@ -132,7 +133,7 @@ func (f *webClient) askWithin(ctx context.Context, limit time.Duration, method, 
 }
 
 func (f *webClient) explain(rejection *cli.WebError) string {
-	text, host := plain(rejection.Error()), f.web.Host()
+	text, host := text.OneLine(rejection.Error()), f.web.Host()
 	switch {
 	case rejection.Status == http.StatusUnauthorized && f.web.OverKafka():
 		return host + " does not allow this to an anonymous client: name a listener that authenticates with -b, and your credentials with --config. " +

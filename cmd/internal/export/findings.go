@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // findings are what the operator has to know about an export.
@@ -45,7 +45,7 @@ func (f *findings) check(force bool) error {
 	if len(texts) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the export has %s (see docs/export.md):\n- %s", transfer.Count(len(texts), "obstacle"), strings.Join(texts, "\n- "))
+	return fmt.Errorf("the export has %s (see docs/export.md):\n- %s", text.Count(len(texts), "obstacle"), strings.Join(texts, "\n- "))
 }
 
 func (f *findings) print(w io.Writer) {

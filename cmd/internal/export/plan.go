@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
@@ -270,8 +271,8 @@ func (p *plan) fingerprint() string {
 func (p *plan) describe(w io.Writer) {
 	if s := p.state; p.img.ClusterID != "" {
 		fmt.Fprintf(w, "cluster %s for Apache Kafka %s: %s\n", p.img.ClusterID, p.release.Name, transfer.List([]string{
-			transfer.Count(len(p.nodes), "node"), transfer.Count(p.img.TopicCount(), "topic"), transfer.Count(len(s.Scram), "SCRAM credential"),
-			transfer.Count(len(s.ACLs), "ACL"), transfer.Count(len(s.Quotas), "quota"), transfer.Count(len(s.Tokens), "delegation token"),
+			text.Count(len(p.nodes), "node"), text.Count(p.img.TopicCount(), "topic"), text.Count(len(s.Scram), "SCRAM credential"),
+			text.Count(len(s.ACLs), "ACL"), text.Count(len(s.Quotas), "quota"), text.Count(len(s.Tokens), "delegation token"),
 		}))
 	}
 	p.findings.print(w)

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // progress prints a line at the start of each phase, and then at most one line a second.
@@ -20,7 +20,7 @@ type progress struct {
 func (p *progress) begin(phase string, replicas int) {
 	p.phase, p.done, p.total, p.printed = phase, 0, replicas, time.Now()
 	if replicas > 0 {
-		fmt.Fprintf(p.out, "%s %s\n", phase, transfer.Count(replicas, "replica"))
+		fmt.Fprintf(p.out, "%s %s\n", phase, text.Count(replicas, "replica"))
 	}
 }
 
@@ -37,6 +37,6 @@ func (p *progress) setCopied(bytes int64) {
 func (p *progress) print() {
 	if time.Since(p.printed) >= time.Second {
 		p.printed = time.Now()
-		fmt.Fprintf(p.out, "%s: %d of %d replicas, %s copied\n", p.phase, p.done, p.total, transfer.Bytes(p.copied))
+		fmt.Fprintf(p.out, "%s: %d of %d replicas, %s copied\n", p.phase, p.done, p.total, text.Size(p.copied))
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -27,7 +28,7 @@ func (n spaceNeeds) add(dir string, bytes int64) error {
 		return err
 	}
 	if n[device] += bytes; n[device] > usable {
-		return fmt.Errorf("%s has room for %s, and the export needs %s. Free some space, or begin again with --to", above, transfer.Bytes(usable), transfer.Bytes(n[device]))
+		return fmt.Errorf("%s has room for %s, and the export needs %s. Free some space, or begin again with --to", above, text.Size(usable), text.Size(n[device]))
 	}
 	return nil
 }
@@ -51,7 +52,7 @@ func (e *exporter) checkCloneSpace(own *report, index int, needed spaceNeeds) er
 			copied += rewrittenBytes(l.Coordinator.Records) // only a dry run has read them by now
 		}
 	}
-	e.say("%s -> %s: %s, up to %s to link, %s to copy", d.From, d.To, transfer.Count(len(d.logs), "replica"), transfer.Bytes(linked), transfer.Bytes(copied))
+	e.say("%s -> %s: %s, up to %s to link, %s to copy", d.From, d.To, text.Count(len(d.logs), "replica"), text.Size(linked), text.Size(copied))
 	if exists(filepath.Join(d.To, markerFile)) { // a repetition frees its earlier copies
 		return nil
 	}
@@ -80,7 +81,7 @@ func (e *exporter) checkFinishSpace(p *plan, own *report) error {
 		}
 	}
 	if copied > 0 {
-		e.say("%s more to copy, because Kafka may truncate these replicas: %s", transfer.Bytes(copied), transfer.List(diverged))
+		e.say("%s more to copy, because Kafka may truncate these replicas: %s", text.Size(copied), transfer.List(diverged))
 	}
 	needed := spaceNeeds{}
 	for i, d := range e.dirs {

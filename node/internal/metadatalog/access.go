@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -28,7 +28,7 @@ func (l *logger) compareAccess(old, img *metadata.Image) (entries int) {
 		maps.Copy(all, is)
 		for _, entity := range slices.Sorted(maps.Keys(all)) {
 			if !maps.Equal(was[entity], is[entity]) {
-				l.log.Info().Str("entity", diagnosis.Clip(entity)).Strs("changes", differences(was[entity], is[entity], nil)).Msg("changed quotas")
+				l.log.Info().Str("entity", text.Clip(entity)).Strs("changes", differences(was[entity], is[entity], nil)).Msg("changed quotas")
 			}
 		}
 		entries += len(all)
@@ -43,15 +43,15 @@ func (l *logger) aclsOnlyIn(these, others []metadata.ACL, message string) {
 	}
 	for _, a := range these {
 		if !shared[a] {
-			l.log.Info().Stringer("permission", a.Permission).Str("for", diagnosis.Clip(a.Principal)).Str("host", diagnosis.Clip(a.Host)).
-				Stringer("operation", a.Operation).Stringer("type", a.Type).Stringer("pattern", a.Pattern).Str("name", diagnosis.Clip(a.Name)).Msg(message)
+			l.log.Info().Stringer("permission", a.Permission).Str("for", text.Clip(a.Principal)).Str("host", text.Clip(a.Host)).
+				Stringer("operation", a.Operation).Stringer("type", a.Type).Stringer("pattern", a.Pattern).Str("name", text.Clip(a.Name)).Msg(message)
 		}
 	}
 }
 
 func (l *logger) users(was, is *metadata.ScramSet) (count int) {
 	log := func(id metadata.ScramID, message string) {
-		l.log.Info().Str("user", diagnosis.Clip(id.User)).Stringer("mechanism", id.Mechanism).Msg(message)
+		l.log.Info().Str("user", text.Clip(id.User)).Stringer("mechanism", id.Mechanism).Msg(message)
 	}
 	for _, id := range was.IDs() {
 		if is.Get(id) == nil {

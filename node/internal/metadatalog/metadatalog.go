@@ -14,8 +14,8 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/loglimit"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -116,7 +116,7 @@ func (l *logger) topic(t metadata.TopicDelta) {
 }
 
 func (l *logger) settings(r metadata.ConfigResource, was, is map[string]string) {
-	name := diagnosis.Clip(r.Name)
+	name := text.Clip(r.Name)
 	if name == "" {
 		name = "(default)"
 	}
@@ -143,7 +143,7 @@ func isSecret(kind metadata.ConfigType) func(key string) bool {
 
 // differences returns texts such as "retention.ms: (unset) -> 1000", in order. secret may be nil.
 func differences[V comparable](was, is map[string]V, secret func(key string) bool) (changes []string) {
-	text := func(values map[string]V, key string) string {
+	show := func(values map[string]V, key string) string {
 		value, set := values[key]
 		switch {
 		case !set:
@@ -151,10 +151,10 @@ func differences[V comparable](was, is map[string]V, secret func(key string) boo
 		case secret != nil && secret(key):
 			return "(hidden)"
 		}
-		return diagnosis.Clip(fmt.Sprint(value))
+		return text.Clip(fmt.Sprint(value))
 	}
 	for _, key := range changedKeys(was, is) {
-		changes = append(changes, fmt.Sprintf("%s: %s -> %s", diagnosis.Clip(key), text(was, key), text(is, key)))
+		changes = append(changes, fmt.Sprintf("%s: %s -> %s", text.Clip(key), show(was, key), show(is, key)))
 	}
 	return changes
 }

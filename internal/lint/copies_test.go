@@ -1,0 +1,99 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// writtenOnce are the signs of plumbing that internal/text owns.
+var writtenOnce = []struct {
+	// sign matches a qualified name, or the value of a literal as strconv.QuoteToASCII writes it.
+	sign *regexp.Regexp
+	use  string
+	// except are files that have a reason.
+	except []string
+}{
+	{
+		regexp.MustCompile(`\\ufeff|^"\\xff\\xfe"$|^"\\xfe\\xff"$|^unicode\.(BOMOverride|UTF16|UTF8BOM)$|^charmap\.`),
+		"textfile.Read, textfile.Secret, text.NewReader or text.TrimMark",
+		[]string{
+			"storage/checkpoint.go",      // stored data
+			"schema/schemacheck/json.go", // rejects a record that has the mark
+		},
+	},
+	{regexp.MustCompile(`^" ?[kKMGTP]i?B"$|^"(?i:b?kmgt?p?e?)"$|^humanize\.(I?Bytes|ParseBytes)$`), "text.Size or text.ParseSize", nil},
+	{regexp.MustCompile(`and %d more`), "text.List or text.AndMore", nil},
+	{regexp.MustCompile(`%d %ss\b`), "text.Count", nil},
+	{regexp.MustCompile(`^(unicode|strconv)\.IsGraphic$`), "text.OneLine", nil},
+	{regexp.MustCompile(`^html\.UnescapeString$`), "text.Paragraphs", nil},
+	{
+		regexp.MustCompile(`^time\.(ParseDuration|ParseInLocation)$`),
+		"text.ParseDuration or text.ParseTime",
+		[]string{"broker/adminhttp/prestop.go", "broker/faults/faults.go"}, // programs send these, in Go's notation
+	},
+}
+
+func TestTextPlumbingIsWrittenOnce(t *testing.T) {
+	linked := strings.Fields(string(goOutput(t, "list", "-deps", "./cmd/gregor", "./brokertest")))
+	for _, p := range listPackages(t) {
+		if !slices.Contains(linked, p.ImportPath) || p.rel() == "internal/text" {
+			continue
+		}
+		for _, name := range p.GoFiles {
+			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, problem := range secondCopies(p.rel()+"/"+name, file) {
+				t.Error(problem)
+			}
+		}
+	}
+}
+
+func secondCopies(path string, code ast.Node) (problems []string) {
+	ast.Inspect(code, func(n ast.Node) bool {
+		var found string
+		switch n := n.(type) {
+		case *ast.BasicLit:
+			if value, err := strconv.Unquote(n.Value); err == nil {
+				found = strconv.QuoteToASCII(value)
+			}
+		case *ast.SelectorExpr:
+			if x, ok := n.X.(*ast.Ident); ok {
+				found = x.Name + "." + n.Sel.Name
+			}
+		}
+		for _, rule := range writtenOnce {
+			if found != "" && rule.sign.MatchString(found) && !slices.Contains(rule.except, path) {
+				problems = append(problems, path+": "+found+" repeats what internal/text owns: use "+rule.use)
+			}
+		}
+		return true
+	})
+	return problems
+}
+
+func TestSecondCopiesAreFound(t *testing.T) {
+	for expression, want := range map[string]string{
+		`strings.TrimPrefix(s, "\ufeff")`: "text.TrimMark", `[]byte("\xef\xbb\xbf")`: "text.TrimMark", `r == '\uFEFF'`: "text.TrimMark",
+		`[]string{"B", "GB"}`: "text.Size", `f("%s and %d more")`: "text.List", `f("%d %ss")`: "text.Count",
+		`unicode.IsGraphic(r)`: "text.OneLine", `html.UnescapeString(s)`: "text.Paragraphs", `time.ParseDuration(s)`: "text.ParseDuration",
+		`f("larger than 4 MiB", "%d more records")`: "",
+	} {
+		code, err := parser.ParseExpr(expression)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(secondCopies("x.go", code), "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", expression, got, want)
+		}
+	}
+}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/replication"

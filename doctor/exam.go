@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/incident"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 )
 
 // Load may be intended, so all findings about it are notes. The rates are per second.

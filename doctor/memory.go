@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/broker/census"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/clients"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/metadata"
 )

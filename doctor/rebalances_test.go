@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 )
 
 // A deployment replaces each static member once, whereas a crash loop replaces the same member again and again.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/diskwatch"
 	"github.com/gregor-broker/gregor/metadata"
 )

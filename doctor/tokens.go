@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/broker/secure"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 	"github.com/gregor-broker/gregor/metadata"

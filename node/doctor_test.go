@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 )
 
 // GroupHistory asks a broker for the recent events of a group. It fails with Apache Kafka and with releases before 0.6. COMPAT(0.5)

@@ -121,11 +121,11 @@ var layers = map[string]layer{
 		third: []string{"github.com/twmb/franz-go/pkg/sasl", kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
-		ours:  []string{"admin/grouplag", "admin/aclcheck", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
+		ours:  []string{"doctor/diagnosis", "admin/grouplag", "admin/aclcheck", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
+		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/schemas": {
@@ -140,7 +140,7 @@ var layers = map[string]layer{
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"console":            {ours: []string{"admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
+	"console":            {ours: []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
@@ -187,7 +187,7 @@ var layers = map[string]layer{
 	},
 	"replication/tier/object": {ours: []string{"metadata", "protocol", "storage", "storage/remote"}, third: []string{kerr}},
 
-	"internal/diagnosis":     {},
+	"doctor/diagnosis":       {},
 	"internal/clients":       {third: []string{kmsg}},
 	"internal/manual":        {},
 	"admin/grouplag":         {third: []string{kmsg}},
@@ -285,11 +285,11 @@ var layers = map[string]layer{
 	},
 	"node/internal/metadatalog": {ours: []string{"config", "metadata"}, third: []string{zerolog}},
 	"doctor/grouplog": {
-		ours: []string{"auth", "broker/lag", "coordinator/group", "metadata", "broker/adminhttp", "metadata/service"}, third: []string{kerr, zerolog},
+		ours: []string{"doctor/diagnosis", "auth", "broker/lag", "coordinator/group", "metadata", "broker/adminhttp", "metadata/service"}, third: []string{kerr, zerolog},
 	},
 	"doctor": {
 		ours: []string{
-			"admin/grouplag", "auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
+			"doctor/diagnosis", "admin/grouplag", "auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
 			"broker/secure", "broker/adminhttp", "doctor/applications", "broker/census", "doctor/grouplog", "metrics", "metadata/service", "replication", "storage", "storage/vfs", "doctor/holds",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},

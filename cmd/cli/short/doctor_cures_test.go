@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 )
 
 func aimedCure(cluster, config string, finding diagnosis.Finding) string {

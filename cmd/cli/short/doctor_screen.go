@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/family"
 	"github.com/gregor-broker/gregor/internal/manual"
 	"github.com/gregor-broker/gregor/internal/text"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/brokertest"
-	"github.com/gregor-broker/gregor/internal/diagnosis"
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 

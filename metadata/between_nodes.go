@@ -28,11 +28,6 @@ func (i *Image) BrokersUse(listener string, asking int32) bool {
 	return false
 }
 
-// BrokersGoBy reports whether BrokersGoingBy lists any.
-//
-// Deprecated: use BrokersGoingBy.
-func (i *Image) BrokersGoBy(name string) bool { return len(i.BrokersGoingBy(name)) > 0 }
-
 // BrokersGoingBy lists the registered brokers that are no controllers and show a distinguished name to
 // controllers. A registration that an import or an earlier version wrote may be of any name. COMPAT(0.2)
 func (i *Image) BrokersGoingBy(name string) (ids []int32) {

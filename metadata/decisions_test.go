@@ -163,7 +163,7 @@ func (s *script) run() {
 		}
 		s.partitions(metadata.Reassign(s.img, s.env, asked, !s.d.HasArg("same-rf")))
 	case "complete": // what a broker does for the partitions that it leads
-		moves := metadata.Completion(s.img, name, int32(s.intArg("id", 0)), s.intArg("rf", 3), s.env.Rand)
+		moves := metadata.CompletionAmong(s.img.Brokers(), s.img.Topic(name), int32(s.intArg("id", 0)), s.intArg("rf", 3), s.env.Rand)
 		s.partitions(metadata.Reassign(s.img, s.env, moves, true))
 	case "unregister":
 		id := int32(s.intArg("id", 0))

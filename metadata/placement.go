@@ -178,13 +178,6 @@ func (p *placer) fill(taken []int32, rf int) []int32 {
 	return taken
 }
 
-// Completion is CompletionAmong with all brokers.
-//
-// Deprecated: use CompletionAmong.
-func Completion(img *Image, topic string, broker int32, replicas int, rand Rand) []Reassignment {
-	return CompletionAmong(img.Brokers(), img.Topic(topic), broker, replicas, rand)
-}
-
 // CompletionAmong returns the reassignments that give the wanted number of replicas to those partitions
 // of a topic that a broker leads. It returns nil if there is nothing to do, or if there are too few
 // brokers, as there were when the topic was created. Replicas that were chosen for a partition since

@@ -110,13 +110,6 @@ func (i *Image) DeletionPaused() bool {
 	return strings.EqualFold(strings.TrimSpace(i.Config(allBrokers())[deletionPausedKey]), "true")
 }
 
-// Restoration is RestorationFrom without a restore point.
-//
-// Deprecated: use RestorationFrom.
-func Restoration(backup []KV, revision int64, node int32, brokers []int32, now time.Time) (Restore, []Op, error) {
-	return RestorationFrom(RestoreSource{}, backup, revision, node, brokers, now)
-}
-
 // RestorationFrom returns the writes that restore a backup into an empty store, ordered so that each
 // write can be a separate transaction. Without brokers, the restore waits for the brokers of the backup.
 //

@@ -150,13 +150,6 @@ type ScramResult struct {
 	Message string
 }
 
-// AlterScram is AlterScramExcept without exceptions.
-//
-// Deprecated: use AlterScramExcept.
-func AlterScram(img *Image, deletions []ScramID, upsertions []ScramUpsertion) ([]ScramResult, []Plan) {
-	return AlterScramExcept(img, deletions, upsertions, nil)
-}
-
 // AlterScramExcept decides on changes of credentials (KIP-554). Each user may be named
 // once in a request and gets one result, which reports the first error found.
 // Errors and messages are Kafka's.

@@ -21,9 +21,9 @@ func TestScramKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	results, plans := metadata.AlterScram(metadata.Empty(), nil, []metadata.ScramUpsertion{{
+	results, plans := metadata.AlterScramExcept(metadata.Empty(), nil, []metadata.ScramUpsertion{{
 		ScramID: metadata.ScramID{User: "us/er", Mechanism: metadata.ScramSHA256}, Iterations: 4096, Salt: salt, SaltedPassword: salted,
-	}})
+	}}, nil)
 	if len(results) != 1 || results[0].Err != nil || len(plans) != 1 {
 		t.Fatal(results, plans)
 	}

@@ -10,14 +10,7 @@ func Sweep(img *Image, env *Env) []Change { return SweepOn(img, env) }
 
 // SweepOn is Sweep. With brokers, only the partitions that have a replica on one of them are looked at: those
 // that changed since all partitions were as they should be; see Seen.
-func SweepOn(img *Image, env *Env, brokers ...int32) []Change { return sweep(img, env, true, brokers) }
-
-// CleanSweep is Sweep without the partitions that would get a leader by an unclean election.
-//
-// Deprecated: the controller no longer calls this function.
-func CleanSweep(img *Image, env *Env) []Change { return sweep(img, env, false, nil) }
-
-func sweep(img *Image, env *Env, unclean bool, brokers []int32) []Change {
+func SweepOn(img *Image, env *Env, brokers ...int32) []Change {
 	var leaders, others []Change
 	var topic *Topic
 	var r rules
@@ -27,7 +20,7 @@ func sweep(img *Image, env *Env, unclean bool, brokers []int32) []Change {
 		}
 		p := t.Partitions[n]
 		r.at(img, env, t.ID, n)
-		if next := p.reassess(r); next != p && (unclean || !r.unclean || !next.Recovering) {
+		if next := p.reassess(r); next != p {
 			changes := &others
 			if next.Leader != p.Leader {
 				changes = &leaders

@@ -28,14 +28,14 @@ func TestLeadersAreReplacedFirst(t *testing.T) {
 	s.commit(metadata.Bury(s.img, 1))
 	changes := metadata.Sweep(s.img, s.env)
 	for len(changes) == 0 {
-		next := metadata.NextBrokerChange(s.img)
-		if next.Empty() {
+		next := metadata.NextBrokerChanges(s.img, nil)
+		if len(next) == 0 {
 			t.Fatal("nothing follows from the death of a broker")
 		}
-		s.carryOut(next)
+		s.carryOut(next[0])
 		changes = metadata.Sweep(s.img, s.env)
 	}
-	if len(changes) != partitions || len(metadata.CleanSweep(s.img, s.env)) != partitions {
+	if len(changes) != partitions {
 		t.Fatalf("%d changes", len(changes))
 	}
 	img, err := s.img.With(changes[:partitions/brokers])

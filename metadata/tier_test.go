@@ -75,7 +75,7 @@ func TestATierKeyOutlivesItsTopicAndARestore(t *testing.T) {
 	}
 	put := metadata.PutTier(id, *s.img.Tier(id.Topic, 0), 0)
 	backup := []metadata.KV{{Key: put.Key, Value: put.Value}, {Key: metadata.ClusterKey, Value: []byte(`{"v":1,"clusterId":"lab"}`)}}
-	_, ops, err := metadata.Restoration(backup, 1, 1, []int32{1}, time.Unix(0, 0))
+	_, ops, err := metadata.RestorationFrom(metadata.RestoreSource{}, backup, 1, 1, []int32{1}, time.Unix(0, 0))
 	if err != nil || !slices.ContainsFunc(ops, func(op metadata.Op) bool { return op.Key == put.Key }) {
 		t.Errorf("a restore leaves the key out: %v", err)
 	}

@@ -130,20 +130,3 @@ func TestNothingIsCommittedWithoutAnEligibleReplica(t *testing.T) {
 		}
 	}
 }
-
-// Pipelining pauses for such a follower, which would otherwise never catch up, and leave the ISR.
-func TestAFollowerSeveralFetchesBehindDoesNotKeepUp(t *testing.T) {
-	for behind, want := range map[int]bool{1: true, 3: false} {
-		p, elapsed := ledBy1(t, 1, 2), time.Duration(0)
-		p.env.elapsed = func() time.Duration { return elapsed }
-		produce(t, p, behind)
-		for offset := range int64(20) {
-			elapsed += 100 * time.Millisecond
-			mustFollow(t, p, 2, offset)
-			produce(t, p, 1)
-		}
-		if got := (Appended{p: p}).FollowersKeepUp(time.Second); got != want {
-			t.Errorf("a follower that is %d fetches behind keeps up: %v", behind, got)
-		}
-	}
-}

@@ -1,14 +1,12 @@
 package replication
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 )
 
 func TestTheBrokersOwnWriteIsUrgentUntilItIsCommitted(t *testing.T) {
 	p := ledBy1(t, 1, 2)
-	p.env.directUntilMs = new(atomic.Int64)
 	p.bucketDelay.Store(int64(time.Second))
 	l := p.leadership.Load()
 	if produce(t, p, 3); !l.urgent() {

@@ -11,17 +11,6 @@ import (
 // This file serves the replicas that decide by the clock whether they have missed a tombstone or a transaction marker; see
 // replication/compaction_legacy.go.
 
-// OlderThanDeleteRetention says that the log has records, and that the leader may have got the newest at least delete.retention.ms
-// ago. Only then can another replica's cleaner have removed a tombstone or a marker that follows this log's end and cancels one of
-// its records.
-//
-// Deprecated: compare AgeOfEndMs with delete.retention.ms.
-func (l *Log) OlderThanDeleteRetention(now time.Time) bool {
-	cfg := l.cfg.Load()
-	age, hasRecords := l.AgeOfEndMs(now, cfg.TimestampAfterMaxMs)
-	return hasRecords && age >= cfg.DeleteRetentionMs
-}
-
 // AgeOfEndMs is the longest time that may have passed since the leader got the log's newest record, if its timestamp was at most
 // aheadMs ahead of the leader's clock.
 func (l *Log) AgeOfEndMs(now time.Time, aheadMs int64) (age int64, hasRecords bool) {

@@ -37,7 +37,7 @@ func TestFirstGap(t *testing.T) {
 	}
 }
 
-func TestOlderThanDeleteRetention(t *testing.T) {
+func TestAgeOfEnd(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Now()
 	for name, c := range map[string]struct {
@@ -53,13 +53,14 @@ func TestOlderThanDeleteRetention(t *testing.T) {
 		"a record without timestamp": {time.UnixMilli(-1), 0, true},
 	} {
 		_, l := openCompact(t, vfs.NewMem(), "/d", compactConfig(1<<20), CleanerConfig{})
-		if l.OlderThanDeleteRetention(now.Add(10 * day)) {
-			t.Error("an empty log is old")
+		if _, hasRecords := l.AgeOfEndMs(now, 0); hasRecords {
+			t.Error("an empty log has records")
 		}
 		_, err := l.AppendAsFollower(oneRecord("k", "v", c.written.UnixMilli()), 0)
 		must(t, err)
-		if got := l.OlderThanDeleteRetention(now.Add(c.asked)); got != c.want {
-			t.Errorf("%s: %v", name, got)
+		age, _ := l.AgeOfEndMs(now.Add(c.asked), time.Hour.Milliseconds())
+		if olderThanADay := age >= day.Milliseconds(); olderThanADay != c.want {
+			t.Errorf("%s: %d ms", name, age)
 		}
 	}
 }

@@ -127,13 +127,6 @@ func (d Decision) String() string {
 // ByDefault reports whether neither an ACL nor super.users determined the decision.
 func (d Decision) ByDefault() bool { return d.entry == nil && d.rule != superUserRule }
 
-// DeniedByName reports whether an ACL for exactly this principal denied the operation.
-//
-// Deprecated: a wildcard ACL can hide the principal's own ACL. Use Authorizer.DeniesByName.
-func (d Decision) DeniedByName(principal string) bool {
-	return !d.Allowed && d.entry != nil && d.entry.Principal == principal
-}
-
 const superUserRule = "SuperUser"
 
 // Foresee runs an authorization check that no client requested, and does not count the check.

@@ -147,11 +147,6 @@ func (r *Request) unmutate(partitions int) {
 
 const throttledText = "The throttling quota has been exceeded."
 
-// NewRequest returns a Request that belongs to no pool.
-//
-// Deprecated: use Broker.NewRequest, which allocates less.
-func NewRequest() *Request { return new(Request) }
-
 // NewRequest returns a Request from the broker's pool. Brokers share no pool, because a Request keeps its timers and
 // channels, which must not pass from one testing/synctest bubble to another.
 func (b *Broker) NewRequest() *Request {

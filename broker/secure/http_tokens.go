@@ -17,12 +17,6 @@ func (l *Listener) TakesSignedTokens() bool {
 	return m != nil && m.bearer.keys != nil
 }
 
-// TokenHolder returns the principal of TokenIdentity.
-func (l *Listener) TokenHolder(token string, state *tls.ConnectionState) (auth.Principal, error) {
-	who, err := l.TokenIdentity(token, state)
-	return who.Principal, err
-}
-
 // TokenIdentity returns the holder of a signed token, if the listener would accept the token on a connection like the one
 // on which it came. state is nil for a connection without TLS.
 func (l *Listener) TokenIdentity(token string, state *tls.ConnectionState) (auth.Identity, error) {

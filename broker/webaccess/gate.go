@@ -193,21 +193,6 @@ func (g *Gate) Policy() auth.HTTPPolicy {
 
 func originOf(r *http.Request) auth.HTTPOrigin { return auth.OriginOf(r.RemoteAddr, r.Host, r.Header) }
 
-// LacksLogin says that a client is anonymous, and that Kafka's listeners would not serve it so.
-//
-// Deprecated: use Authenticate.
-func (g *Gate) LacksLogin(c Client, r *http.Request) bool {
-	from := auth.OriginOf(netip.AddrPortFrom(c.Address, 0).String(), r.Host, r.Header)
-	return c.Principal.Is(auth.Anonymous) && g.Policy().NeedsLogin(auth.ChangeEncryptionKeys, from)
-}
-
-// ShutsOut is LacksLogin on a broker with a listener that requires authentication.
-//
-// Deprecated: use Authenticate.
-func (g *Gate) ShutsOut(c Client, r *http.Request) bool {
-	return g.o.Welcome().Logins && g.LacksLogin(c, r)
-}
-
 // hostOf is the address that a request comes from.
 func hostOf(r *http.Request) netip.Addr {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)

@@ -35,12 +35,6 @@ func BearerToken(r *http.Request) (token string, ok bool) {
 	return strings.TrimSpace(token), true
 }
 
-// TokenHolder returns the principal of TokenIdentity.
-func (g *Gate) TokenHolder(r *http.Request) (auth.Principal, error) {
-	who, err := g.TokenIdentity(r)
-	return who.Principal, err
-}
-
 // TokenIdentity returns the holder of a request's bearer token, according to the first listener that accepts the token.
 // The principal is Anonymous if the request has no token, if no listener takes signed tokens, or with an error.
 func (g *Gate) TokenIdentity(r *http.Request) (auth.Identity, error) {

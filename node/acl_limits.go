@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,22 +10,27 @@ import (
 	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 )
 
-// checkControllerListener rejects a controller listener that would bypass this node's security, and notes whether it depends on the ACLs.
+func (n *Node) aclLimits(v *config.Values) metadata.ACLLimits {
+	q := n.quorum
+	return metadata.ACLLimits{
+		NoAuthorizer:   !v.IsSet("authorizer.class.name"),
+		AnonymousNodes: q.listener != nil && q.listener.Protocol == "PLAINTEXT" && nodeauth.ACLsDecidePlaintext(v, n.access),
+		Enforces:       q.broker && n.access != nil,
+		OpenController: !q.broker && n.access == nil && !v.Bool(nodeauth.AcceptPlaintext),
+	}
+}
+
+// checkControllerListener rejects a controller listener that would bypass this node's security.
 func (n *Node) checkControllerListener(v *config.Values) error {
-	own := n.quorum.listener
-	if own == nil {
-		if names := v.List("controller.listener.names"); len(n.quorum.dial) > 0 && len(names) > 0 {
-			return nodeauth.CheckListener(v, strings.ToUpper(names[0]), n.access)
-		}
-		return nil
-	}
-	if err := nodeauth.CheckListener(v, own.Name, n.access); err != nil {
-		return err
-	}
-	if own.Protocol == "PLAINTEXT" && nodeauth.ACLsDecidePlaintext(v, n.access) {
-		n.security.aclLimits.AnonymousNodes = true
+	if n.security.aclLimits.AnonymousNodes && v.Bool("allow.everyone.if.no.acl.found") {
 		n.log.Warn().Msg("any client that reaches the controllers' port can change the cluster while no ACL names the cluster resource, and such an ACL " +
 			"locks out the other nodes and gregor metadata backup. Secure the controller listener, and until then add " + nodeauth.AcceptPlaintext + "=true")
+	}
+	if own := n.quorum.listener; own != nil {
+		return cmp.Or(nodeauth.CheckMapped(v, own.Name), nodeauth.CheckAuthorizer(v, *own, n.access))
+	}
+	if names := v.List("controller.listener.names"); len(n.quorum.dial) > 0 && len(names) > 0 {
+		return nodeauth.CheckMapped(v, strings.ToUpper(names[0]))
 	}
 	return nil
 }
@@ -38,7 +44,7 @@ func (s *security) takeEarlyACLs(kvs []metadata.KV) error {
 	return nil
 }
 
-// watchACLs stops a node whose limits the controller did not know when it changed the ACLs.
+// watchACLs stops a node whose limits the controller did not know when it changed the ACLs or admitted a broker.
 func (n *Node) watchACLs() {
 	if n.access == nil && n.image().ACLs().Len() > 0 {
 		n.log.Warn().Msg("the cluster has ACLs, but this node allows all requests, because authorizer.class.name is empty")

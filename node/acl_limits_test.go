@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +14,14 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 )
+
+var trustsAnonymous = []string{withAuthorizer, "super.users=User:ANONYMOUS"}
+
+// tryStart is Cluster.Start for a node that may fail to start.
+func tryStart(c *clustertest.Cluster, id int32) error {
+	host := c.Network.Host(clustertest.IP(id))
+	return c.Launch(node.Options{Config: c.Config(id), Store: c.Store.Connect(host), Shared: true, FS: c.Disk(id), Network: host, Log: c.Logger(id)})
+}
 
 func wantRejection(t *testing.T, outcome metadata.Outcome, lineToAdd string) {
 	t.Helper()
@@ -70,41 +77,36 @@ func TestLockedOutControllerFailsWithoutAQuorum(t *testing.T) {
 }
 
 func TestNodeWithoutAuthorizerServesNoACLs(t *testing.T) {
-	secured := []string{withAuthorizer, "super.users=User:ANONYMOUS"}
 	const lineToAdd = "authorizer.class.name="
-	start := func(c *clustertest.Cluster, id int32) error {
-		host := c.Network.Host(clustertest.IP(id))
-		return c.Launch(node.Options{Config: c.Config(id), Store: c.Store.Connect(host), Shared: true, FS: c.Disk(id), Network: host, Log: c.Logger(id)})
-	}
 	for name, id := range map[string]int32{"a controller": 2, "a broker": 4} {
-		clustertest.RunCase(t, name+" fails to start", clustertest.Options{Nodes: 4, Voters: 3, SeparateRoles: true, Settings: secured}, func(t *testing.T, c *clustertest.Cluster) {
+		clustertest.RunCase(t, name+" fails to start", clustertest.Options{Nodes: 4, Voters: 3, SeparateRoles: true, Settings: trustsAnonymous}, func(t *testing.T, c *clustertest.Cluster) {
 			createACLs(t, c.Node(4), aliceReadsSalaries)
 			c.Stop(id)
 			c.Settings = nil
-			if err := start(c, id); err == nil || !strings.Contains(err.Error(), lineToAdd) {
+			if err := tryStart(c, id); err == nil || !strings.Contains(err.Error(), lineToAdd) {
 				t.Fatalf("the start: %v", err)
 			}
 			if _, alive := c.Image().Alive(id); alive {
 				t.Error("the node has registered")
 			}
-			c.Start(id, lineToAdd)
+			c.Start(id, lineToAdd, node.AcceptPlaintext+"=true")
 			c.AwaitLine("the cluster has ACLs, but this node allows all requests")
 		})
 	}
 	for name, id := range map[string]int32{"the active controller": 1, "a broker": 3} {
 		clustertest.RunCase(t, name+" keeps the first ACL out", clustertest.Options{Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
-			c.NodeSettings = map[int32][]string{1: secured, 2: secured, 3: secured}
-			delete(c.NodeSettings, id)
+			c.NodeSettings = map[int32][]string{1: trustsAnonymous, 2: trustsAnonymous, 3: trustsAnonymous}
+			c.NodeSettings[id] = []string{node.AcceptPlaintext + "=true"}
 			for id := range int32(3) {
 				c.Start(id + 1)
 			}
 			wantRejection(t, tryCreateACLs(t, c.Node(2), aliceReadsSalaries), fmt.Sprint("node ", id))
 			c.Stop(id)
-			c.Start(id, secured...)
+			c.Start(id, trustsAnonymous...)
 			createACLs(t, c.Node(2), aliceReadsSalaries)
 		})
 	}
-	clustertest.RunCase(t, "a standby controller stops", clustertest.Options{Nodes: 1, Voters: 2, SeparateRoles: true, Settings: secured}, func(t *testing.T, c *clustertest.Cluster) {
+	clustertest.RunCase(t, "a standby controller stops", clustertest.Options{Nodes: 1, Voters: 2, SeparateRoles: true, Settings: trustsAnonymous}, func(t *testing.T, c *clustertest.Cluster) {
 		c.Settings = nil
 		standby := c.Start(2)
 		createACLs(t, c.Node(1), aliceReadsSalaries)
@@ -128,26 +130,46 @@ func TestControllerWithoutAuthorizerFailsWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// A separate controller without an authorizer cannot know that its port bypasses the brokers' security.
-func TestBrokerRejectsAnOpenControllerListener(t *testing.T) {
+// A separate controller has no other listener, so only the brokers' files show that its default is wrong.
+func TestSecuredBrokerNeedsTheControllersProtocol(t *testing.T) {
 	t.Parallel()
-	sasl := []string{
-		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
-		"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainEntry,
+	const lineToAdd = "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:"
+	check := func(more ...string) error {
+		return node.Check(t.Context(), node.Options{Config: clustertest.Values(t, append(more,
+			"node.id=2", "process.roles=broker", "controller.quorum.voters=1@127.0.0.1:9093", "log.dirs="+t.TempDir(),
+			"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+			"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainEntry)...)})
 	}
-	for lineToAdd, settings := range map[string][]string{
-		node.AcceptPlaintext + "=true": {withAuthorizer},
-		"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT": sasl,
-	} {
-		check := func(more ...string) error {
-			broker := []string{"node.id=2", "process.roles=broker", "controller.quorum.voters=1@127.0.0.1:9093", "log.dirs=" + t.TempDir()}
-			return node.Check(t.Context(), node.Options{Config: clustertest.Values(t, slices.Concat(broker, settings, more)...)})
-		}
-		if key, _, _ := strings.Cut(lineToAdd, "="); !strings.Contains(fmt.Sprint(check()), key) {
-			t.Errorf("without %s: %v", key, check())
-		}
-		if err := check(lineToAdd); err != nil {
-			t.Errorf("with %s: %v", lineToAdd, err)
-		}
+	if err := check(); !strings.Contains(fmt.Sprint(err), lineToAdd) {
+		t.Errorf("without the line: %v", err)
+	}
+	if err := check(lineToAdd + "PLAINTEXT"); err != nil {
+		t.Errorf("with the line: %v", err)
+	}
+}
+
+// Its port would serve the password hashes to every client that can connect, whatever its protocol is.
+func TestSeparateControllerNeedsTheBrokersAuthorizer(t *testing.T) {
+	const cure = "give all controllers the brokers' authorizer.class.name"
+	for name, open := range map[string][]string{"no setting": nil, "an empty value": {"authorizer.class.name="}} {
+		clustertest.RunCase(t, name, clustertest.Options{Voters: 2, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
+			c.NodeSettings = map[int32][]string{1: open, 2: open, 3: trustsAnonymous}
+			c.Start(1)
+			if err := tryStart(c, 3); !strings.Contains(fmt.Sprint(err), cure) {
+				t.Fatalf("the broker's start: %v", err)
+			}
+			c.Stop(1)
+			c.Start(1, node.AcceptPlaintext+"=true")
+			standby := c.Start(2)
+			c.Start(3)
+			if <-standby.Failed(); !strings.Contains(standby.Err().Error(), cure) {
+				t.Errorf("the standby controller: %v", standby.Err())
+			}
+			c.Stop(2)
+			if err := tryStart(c, 2); !strings.Contains(fmt.Sprint(err), cure) {
+				t.Errorf("the controller's start: %v", err)
+			}
+			c.Start(2, trustsAnonymous...)
+		})
 	}
 }

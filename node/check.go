@@ -42,7 +42,7 @@ func (n *Node) configure(o *Options) error {
 	if n.access, err = access.New(v, acls, n.log); err != nil {
 		return err
 	}
-	n.security.aclLimits.NoAuthorizer = !v.IsSet("authorizer.class.name")
+	n.security.aclLimits = n.aclLimits(v)
 	if n.access != nil {
 		n.access.GroupsSuspended = n.security.groupsSuspended
 	}

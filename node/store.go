@@ -70,7 +70,7 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 	if v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {
 		o.Tick, o.Election = v.Duration("metadata.etcd.heartbeat.interval.ms"), v.Duration("metadata.etcd.election.timeout.ms")
 	}
-	if s.aclLimits != (metadata.ACLLimits{}) {
+	if s.aclLimits.DependOnACLs() {
 		o.ACLs = s.takeEarlyACLs
 	}
 	if port != nil {

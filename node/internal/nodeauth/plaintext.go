@@ -1,7 +1,6 @@
 package nodeauth
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,38 +16,39 @@ const AcceptPlaintext = "controller.listener.accept.plaintext"
 
 const protocolMap = "listener.security.protocol.map"
 
-// CheckListener rejects a controller listener that would be open although the operator has secured the node. On a listener with
-// PLAINTEXT, nodes are User:ANONYMOUS like all other clients, so an authorizer can only admit both or neither. A broker checks the
-// listener that it connects to, because a separate controller's own settings may show nothing of the cluster's security.
-// The authorizer may be nil.
-func CheckListener(v *config.Values, name string, authorizer *access.Authorizer) error {
-	protocols, _ := v.SecurityProtocols() // v is valid
-	if cmp.Or(protocols[name], "PLAINTEXT") != "PLAINTEXT" {
+// CheckMapped rejects a controller listener that has PLAINTEXT only by default, although another listener is secured. As in Kafka, a
+// broker checks the listener that it connects to, because a separate controller has no other listener.
+func CheckMapped(v *config.Values, name string) error {
+	all, _ := v.Listeners() // v is valid
+	secured := slices.IndexFunc(all, func(l config.Listener) bool { return l.Protocol != "PLAINTEXT" })
+	if secured < 0 || v.IsSet(protocolMap) || slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, name) {
 		return nil
 	}
-	reject := func(key, format string, args ...any) error {
-		return &config.LineError{Origin: v.Origin(key), Key: key, Err: fmt.Errorf(format, args...)}
-	}
-	all, _ := v.Listeners()
-	secured := slices.IndexFunc(all, func(l config.Listener) bool { return l.Protocol != "PLAINTEXT" })
-	if secured >= 0 && !v.IsSet(protocolMap) && name != "PLAINTEXT" {
-		var others []string
-		for _, l := range all {
-			if l.Name != name {
-				others = append(others, l.Name+":"+l.Protocol)
-			}
+	var others []string
+	for _, l := range all {
+		if l.Name != name {
+			others = append(others, l.Name+":"+l.Protocol)
 		}
-		return reject("listeners", "no security protocol is defined for the controller listener %[1]s, although the listener %[2]s is secured: "+
-			"for a new cluster, add %[3]s=%[4]s,%[1]s:%[5]s; for a running cluster, write %[1]s:PLAINTEXT there, "+
-			"and then secure that listener as docs/secure-running-cluster.md describes",
-			name, all[secured].Name, protocolMap, strings.Join(others, ","), all[secured].Protocol)
 	}
-	if ACLsDecidePlaintext(v, authorizer) && !v.Bool("allow.everyone.if.no.acl.found") {
-		return reject("authorizer.class.name", "the controller listener %s has PLAINTEXT, so any client that reaches its port could bypass the ACLs: "+
-			"secure that listener as docs/secure-running-cluster.md describes, or add %s=true if only the nodes can reach the port",
-			name, AcceptPlaintext)
+	return reject(v, "listeners", "no security protocol is defined for the controller listener %[1]s, although the listener %[2]s is secured: "+
+		"for a new cluster, add %[3]s=%[4]s,%[1]s:%[5]s; for a running cluster, write %[1]s:PLAINTEXT there, "+
+		"and then secure that listener as docs/secure-running-cluster.md describes",
+		name, all[secured].Name, protocolMap, strings.Join(others, ","), all[secured].Protocol)
+}
+
+// CheckAuthorizer rejects a controller's listener with PLAINTEXT if the authorizer would deny User:ANONYMOUS. Nodes have that name there
+// like all other clients, so the port can only admit both or neither. The authorizer may be nil.
+func CheckAuthorizer(v *config.Values, l config.Listener, authorizer *access.Authorizer) error {
+	if l.Protocol != "PLAINTEXT" || !ACLsDecidePlaintext(v, authorizer) || v.Bool("allow.everyone.if.no.acl.found") {
+		return nil
 	}
-	return nil
+	return reject(v, "authorizer.class.name", "the controller listener %s has PLAINTEXT, so any client that reaches its port could bypass the ACLs: "+
+		"secure that listener as docs/secure-running-cluster.md describes, or add %s=true if only the nodes can reach the port",
+		l.Name, AcceptPlaintext)
+}
+
+func reject(v *config.Values, key, format string, args ...any) error {
+	return &config.LineError{Origin: v.Origin(key), Key: key, Err: fmt.Errorf(format, args...)}
 }
 
 // ACLsDecidePlaintext reports whether it depends on the ACLs that a controller listener with PLAINTEXT admits nodes.

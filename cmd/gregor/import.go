@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/cmd/migrate"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
@@ -69,7 +70,7 @@ func runImport(ctx context.Context, out io.Writer, a importArgs) (err error) {
 		return fmt.Errorf("nothing was written: %w", err)
 	}
 	defer func() { err = errors.Join(err, plan.Close()) }()
-	target, err := newTarget(&a, plan)
+	target, err := newTarget(&a, values, plan)
 	if err != nil {
 		return err
 	}
@@ -78,6 +79,10 @@ func runImport(ctx context.Context, out io.Writer, a importArgs) (err error) {
 	// The new directories are not there yet, so an empty file system stands in for them.
 	if err := node.Check(ctx, node.Options{Config: target.Config, FS: vfs.NewMem(), Log: warningsTo(out)}); err != nil {
 		return fmt.Errorf("nothing was written: gregor would not start with this configuration: %w", err)
+	}
+	if plan.State != nil && len(plan.State.ACLs) > 0 && !target.Config.IsSet("authorizer.class.name") {
+		return errors.New("nothing was written: the cluster has ACLs, so gregor would not start without an authorizer: add --override " +
+			"authorizer.class.name=" + access.StandardAuthorizer + ", or --override authorizer.class.name= without a value to allow all requests")
 	}
 	if a.dryRun {
 		fmt.Fprintln(out, "nothing was written")
@@ -107,7 +112,7 @@ func reportKeys(out io.Writer, warnings []config.Warning) {
 }
 
 // newTarget is the configuration of Kafka with the new directories behind it: of two lines for a key the later one counts.
-func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
+func newTarget(a *importArgs, kafka *config.Values, plan *migrate.Plan) (migrate.Target, error) {
 	t := migrate.Target{Mode: filemode.PrivateFile}
 	var original string
 	if a.file != "" {
@@ -131,6 +136,9 @@ func newTarget(a *importArgs, plan *migrate.Plan) (migrate.Target, error) {
 	for _, o := range a.overrides {
 		key, value, _ := strings.Cut(o, "=")
 		line(strings.TrimSpace(key), value)
+	}
+	if !kafka.HasRole("controller") && !kafka.IsSet("listeners") {
+		line("listeners", "PLAINTEXT://:9092") // Kafka's default, at which the clients expect this broker
 	}
 	var logs []string
 	for _, m := range plan.Moves {

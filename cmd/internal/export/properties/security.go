@@ -99,7 +99,8 @@ func (f *File) checkNodePrincipal(listener, protocol, mechanismKey string) {
 			return
 		}
 	}
-	f.warn("Kafka accepts a node only if it has CLUSTER_ACTION. On the listener %s this node is %q, which super.users does not list.", listener, principal)
+	f.warn("Kafka does not start unless its nodes have CLUSTER_ACTION. On the listener %s this node is %q, which super.users does not list. "+
+		"Unless the ACLs grant that permission, add the principal to super.users in the exported server.properties, or secure the listener.", listener, principal)
 }
 
 func (f *File) principalOn(listener, protocol, mechanismKey string) string {

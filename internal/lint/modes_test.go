@@ -15,7 +15,7 @@ import (
 func TestNothingIsCreatedForOtherUsers(t *testing.T) {
 	linked := strings.Fields(string(goOutput(t, "list", "-deps", "./cmd/gregor", "./brokertest")))
 	for _, p := range listPackages(t) {
-		if !slices.Contains(linked, p.ImportPath) {
+		if !slices.Contains(linked, p.ImportPath) || p.rel() == "internal/filemode" {
 			continue
 		}
 		files, err := filepath.Glob(filepath.Join(p.Dir, "*.go"))

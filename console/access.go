@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -74,24 +75,16 @@ func showAccess(v *visit) (*view, error) {
 func words(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", " ")) }
 
 func (v *visit) acls(query string) ([]aclRow, error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.Version = 3
-	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := ask[*kmsg.DescribeACLsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return nil, err
-	}
+	acls, err := requests.AllACLs(v.Context(), v.ownBroker())
 	var rows []aclRow
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			rows = append(rows, aclRow{a.Principal, a.Host, wordOf(a.Operation), words(a.PermissionType.String()), words(r.ResourceType.String()), words(r.ResourcePatternType.String()), r.ResourceName})
-		}
+	for _, a := range acls {
+		rows = append(rows, aclRow{a.Principal, a.Host, wordOf(a.Operation), wordOf(a.PermissionType), wordOf(a.ResourceType), wordOf(a.ResourcePatternType), a.ResourceName})
 	}
 	rows = v.searchACLs(rows, query)
 	slices.SortFunc(rows, func(a, b aclRow) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Operation, b.Operation))
 	})
-	return rows, failed(resp.ErrorCode, resp.ErrorMessage)
+	return rows, err
 }
 
 // searchACLs keeps the ACLs that contain the query, and those that apply to a resource or a user of that name through a prefix or a wildcard.
@@ -116,34 +109,25 @@ func (r aclRow) covers(name string) bool {
 }
 
 func (v *visit) users() ([]userRow, error) {
-	resp, err := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](v, v.site.o.BrokerID, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
-	if err != nil {
-		return nil, err
-	}
+	users, err := requests.AllUsers(v.Context(), v.ownBroker())
 	var rows []userRow
-	for _, r := range resp.Results {
-		row := userRow{Name: r.User}
-		for _, c := range r.CredentialInfos {
-			row.Mechanisms = append(row.Mechanisms, mechanismOf(c))
+	for _, user := range users {
+		row := userRow{Name: user.Name}
+		for _, c := range user.Credentials {
+			row.Mechanisms = append(row.Mechanisms, c.Mechanism.String())
 		}
 		rows = append(rows, row)
 	}
-	slices.SortFunc(rows, func(a, b userRow) int { return cmp.Compare(a.Name, b.Name) })
-	return rows, failed(resp.ErrorCode, resp.ErrorMessage)
+	return rows, err
 }
 
 func (v *visit) quotas() ([]quotaRow, error) {
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	req.Version = 1
-	resp, err := ask[*kmsg.DescribeClientQuotasResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return nil, err
-	}
+	quotas, err := requests.FindQuotas(v.Context(), v.ownBroker(), nil, false)
 	var rows []quotaRow
-	for _, e := range resp.Entries {
+	for _, q := range quotas {
 		var of []string
 		form := url.Values{}
-		for _, part := range e.Entity {
+		for _, part := range q.Entity {
 			if part.Name == nil {
 				of = append(of, "every "+part.Type)
 				form.Add("every", part.Type)
@@ -152,12 +136,10 @@ func (v *visit) quotas() ([]quotaRow, error) {
 				form.Set(part.Type, *part.Name)
 			}
 		}
-		for _, limit := range e.Values {
-			form.Set("key", limit.Key)
-			form.Set("value", strconv.FormatFloat(limit.Value, 'f', -1, 64))
-			rows = append(rows, quotaRow{strings.Join(of, ", "), limit.Key + " = " + form.Get("value"), "/ui/access/quota?" + form.Encode()})
-		}
+		form.Set("key", q.Key)
+		form.Set("value", strconv.FormatFloat(q.Value, 'f', -1, 64))
+		rows = append(rows, quotaRow{strings.Join(of, ", "), q.Key + " = " + form.Get("value"), "/ui/access/quota?" + form.Encode()})
 	}
 	slices.SortFunc(rows, func(a, b quotaRow) int { return cmp.Or(cmp.Compare(a.Entity, b.Entity), cmp.Compare(a.Limit, b.Limit)) })
-	return rows, failed(resp.ErrorCode, resp.ErrorMessage)
+	return rows, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/aclcheck"
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
@@ -32,7 +33,7 @@ var (
 	aclPatterns    = []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed}
 	aclPermissions = []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}
 
-	quotaKeys     = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+	quotaKeys     = slices.Concat(requests.ClientQuotas, requests.IPQuotas)
 	quotaEntities = []string{"user", "client-id", "ip"}
 )
 
@@ -70,8 +71,8 @@ func accessForm(template, title string) page {
 
 var aclForm, quotaForm = accessForm("acl", "New ACL"), accessForm("quota", "Set a quota")
 
-func aclOf(form url.Values, operation string) (kmsg.CreateACLsRequestCreation, error) {
-	acl := kmsg.CreateACLsRequestCreation{
+func aclOf(form url.Values, operation string) (requests.ACL, error) {
+	acl := requests.ACL{
 		ResourceType: chosen(aclTypes, form.Get("type")), ResourcePatternType: chosen(aclPatterns, form.Get("pattern")), ResourceName: form.Get("name"),
 		Principal: form.Get("principal"), Host: form.Get("host"), Operation: chosen(aclOperations, operation), PermissionType: chosen(aclPermissions, form.Get("permission")),
 	}
@@ -89,8 +90,7 @@ func createACLs(v *visit) (string, error) {
 	if !strings.Contains(principal, ":") {
 		principal = auth.User(principal).String()
 	}
-	req := kmsg.NewPtrCreateACLsRequest()
-	req.Version = 3
+	var acls []requests.ACL
 	for _, operation := range v.Form["operation"] {
 		acl, err := aclOf(v.Form, operation)
 		if err != nil {
@@ -103,15 +103,15 @@ func createACLs(v *visit) (string, error) {
 		if p := aclcheck.Check(acl, auth.MisspeltName, v.site.o.Logins.ReadsGroups); p.Text != "" && !v.Form.Has("unchecked") {
 			return "", fmt.Errorf("Check this ACL: %s.", p.Text)
 		}
-		req.Creations = append(req.Creations, acl)
+		acls = append(acls, acl)
 	}
-	resp, err := ask[*kmsg.CreateACLsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
+	results, err := requests.AddACLs(v.Context(), v.ownBroker(), acls)
+	if len(results) == 0 {
 		return "", err
 	}
 	var tally outcome.Tally
-	for i, r := range resp.Results {
-		tally.Add(v.Form["operation"][i], failed(r.ErrorCode, r.ErrorMessage))
+	for i, result := range results {
+		tally.Add(v.Form["operation"][i], result)
 	}
 	return "/ui/access?done=acl-created", tally.Err()
 }
@@ -121,26 +121,16 @@ func deleteACL(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	req := kmsg.NewPtrDeleteACLsRequest()
-	req.Version, req.Filters = 3, []kmsg.DeleteACLsRequestFilter{{
-		ResourceType: acl.ResourceType, ResourcePatternType: acl.ResourcePatternType, ResourceName: &acl.ResourceName,
-		Principal: &acl.Principal, Host: &acl.Host, Operation: acl.Operation, PermissionType: acl.PermissionType,
-	}}
-	resp, err := ask[*kmsg.DeleteACLsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return "", err
-	}
-	for _, r := range resp.Results {
-		if err = failed(r.ErrorCode, r.ErrorMessage); err == nil && len(r.MatchingACLs) == 0 {
-			err = outcome.Refusal(errors.New("There is no such ACL."))
-		}
+	deleted, err := requests.RemoveACLs(v.Context(), v.ownBroker(), []requests.ACL{acl})
+	if err == nil && len(deleted) == 0 {
+		err = outcome.Refusal(errors.New("There is no such ACL."))
 	}
 	return "/ui/access?done=acl-deleted", err
 }
 
 // quotaEntity reads whom a quota is for. An entity's name is in the field of its type, and the field
 // "every" lists the types whose default is meant.
-func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity, err error) {
+func (v *visit) quotaEntity() (entity requests.Entity, err error) {
 	setting := !v.Form.Has("remove") // a quota with any name can be removed
 	for _, kind := range quotaEntities {
 		switch name, every := v.trimmed(kind), slices.Contains(v.Form["every"], kind); {
@@ -151,9 +141,9 @@ func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity
 		case setting && kind == "user" && strings.HasPrefix(name, "User:"):
 			return nil, errors.New("A quota takes the user’s name without “User:”.")
 		case every:
-			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind})
+			entity = append(entity, requests.EntityPart{Type: kind})
 		case name != "":
-			entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: &name})
+			entity = append(entity, requests.EntityPart{Type: kind, Name: &name})
 		}
 	}
 	if len(entity) == 0 {
@@ -163,20 +153,9 @@ func (v *visit) quotaEntity() (entity []kmsg.AlterClientQuotasRequestEntryEntity
 }
 
 // lacksQuota is false if the visitor cannot describe quotas.
-func (v *visit) lacksQuota(entity []kmsg.AlterClientQuotasRequestEntryEntity, key string) bool {
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	req.Version, req.Strict = 1, true
-	for _, part := range entity {
-		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
-		if part.Name == nil {
-			component.MatchType = kmsg.QuotasMatchTypeDefault
-		}
-		req.Components = append(req.Components, component)
-	}
-	resp, err := ask[*kmsg.DescribeClientQuotasResponse](v, v.site.o.BrokerID, req)
-	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) bool {
-		return slices.ContainsFunc(e.Values, func(limit kmsg.DescribeClientQuotasResponseEntryValue) bool { return limit.Key == key })
-	})
+func (v *visit) lacksQuota(entity requests.Entity, key string) bool {
+	quotas, err := requests.FindQuotas(v.Context(), v.ownBroker(), entity, true)
+	return err == nil && !slices.ContainsFunc(quotas, func(q requests.Quota) bool { return q.Key == key })
 }
 
 // setQuota sets one limit, or removes it with the button "remove".
@@ -185,7 +164,7 @@ func setQuota(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	op, next := kmsg.AlterClientQuotasRequestEntryOp{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
+	op, next := requests.QuotaChange{Key: v.FormValue("key"), Remove: v.Form.Has("remove")}, "/ui/access?done=quota-removed"
 	if !op.Remove {
 		next = "/ui/access?done=quota-set"
 		if op.Value, err = strconv.ParseFloat(text.PlainValue(op.Key, v.FormValue("value")), 64); err != nil || !(op.Value > 0) {
@@ -195,14 +174,5 @@ func setQuota(v *visit) (string, error) {
 	if op.Remove && v.lacksQuota(entity, op.Key) {
 		return "", errors.New("There is no such quota.")
 	}
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Version, req.Entries = 1, []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{op}}}
-	resp, err := ask[*kmsg.AlterClientQuotasResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return "", err
-	}
-	for _, e := range resp.Entries {
-		err = failed(e.ErrorCode, e.ErrorMessage)
-	}
-	return next, err
+	return next, requests.AlterQuotas(v.Context(), v.ownBroker(), entity, op)
 }

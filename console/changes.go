@@ -8,13 +8,16 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Changes come by POST only, from pages of this site (http.CrossOriginProtection), and go the
@@ -181,37 +184,32 @@ func emptyTopic(v *visit) (string, error) {
 	if !v.topicRow(v.img.Topic(name)).Deletes() {
 		return "", errors.New("Records can be deleted only if cleanup.policy includes delete.")
 	}
-	requests := map[int32]*kmsg.DeleteRecordsRequest{}
-	var leaders []int32
+	byLeader := map[int32]map[protocol.TopicPartition]int64{}
 	for id, p := range v.img.Topic(name).Partitions {
 		if p.Leader < 0 {
 			return "", fmt.Errorf("%s-%d has no leader.", name, id)
 		}
-		req := requests[p.Leader]
-		if req == nil {
-			req = kmsg.NewPtrDeleteRecordsRequest()
-			t := kmsg.NewDeleteRecordsRequestTopic()
-			t.Topic = name
-			req.Version, req.TimeoutMillis, req.Topics = 2, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
-			requests[p.Leader] = req
-			leaders = append(leaders, p.Leader)
+		if byLeader[p.Leader] == nil {
+			byLeader[p.Leader] = map[protocol.TopicPartition]int64{}
 		}
-		one := kmsg.NewDeleteRecordsRequestTopicPartition()
-		one.Partition, one.Offset = int32(id), -1 // all up to the high watermark
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, one)
+		byLeader[p.Leader][protocol.TopicPartition{Topic: name, Partition: int32(id)}] = -1 // all up to the high watermark
 	}
 	results := slices.Repeat([]error{errors.New("Not all brokers responded.")}, len(v.img.Topic(name).Partitions))
-	askAll(v, leaders, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DeleteRecordsResponse) {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				var reason *string // the response has no message
-				if p.ErrorCode == kerr.PolicyViolation.Code {
-					reason = new(v.img.TopicRules(name).Denial(topicrule.Purge, name))
-				}
-				results[p.Partition] = failed(p.ErrorCode, reason)
+	var asking sync.WaitGroup
+	for leader, before := range byLeader {
+		asking.Go(func() {
+			deletions, err := requests.Purge(v.Context(), requestor{v, leader}, before, brokerTimeout)
+			if err != nil {
+				v.noticeNoResponse(leader, err)
 			}
-		}
-	})
+			for _, d := range deletions {
+				if results[d.Partition] = d.Err; errors.Is(d.Err, kerr.PolicyViolation) { // the response has no message
+					results[d.Partition] = failed(kerr.PolicyViolation.Code, new(v.img.TopicRules(name).Denial(topicrule.Purge, name)))
+				}
+			}
+		})
+	}
+	asking.Wait()
 	var tally outcome.Tally
 	for id, err := range results {
 		tally.Add(name+"-"+strconv.Itoa(id), err)

@@ -69,7 +69,7 @@ func (c *changeable) Ask(ctx context.Context, who Viewer, broker int32, req kmsg
 		return &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{t}}, nil
 	case *kmsg.DeleteRecordsRequest:
 		return &kmsg.DeleteRecordsResponse{Topics: []kmsg.DeleteRecordsResponseTopic{
-			{Partitions: []kmsg.DeleteRecordsResponseTopicPartition{{Partition: req.Topics[0].Partitions[0].Partition}}},
+			{Topic: req.Topics[0].Topic, Partitions: []kmsg.DeleteRecordsResponseTopicPartition{{Partition: req.Topics[0].Partitions[0].Partition}}},
 		}}, nil
 	case *kmsg.ProduceRequest:
 		return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}}}}, nil

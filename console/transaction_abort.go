@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 var errEnded = errors.New("This transaction is not open any more.")
@@ -68,11 +70,13 @@ func abortHanging(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return topicURL(topic, "/producers?done=aborted"), v.writeAbortMarker(in, producer)
+	leader, _ := v.img.Topic(topic).LeaderOf(id)
+	err = requests.WriteAbortMarker(v.Context(), requestor{v, leader}, protocol.TopicPartition{Topic: topic, Partition: id}, *producer)
+	return topicURL(topic, "/producers?done=aborted"), err
 }
 
 // openAt finds the producer whose open transaction begins at an offset.
-func (v *visit) openAt(in partition, offset string) (*kmsg.DescribeProducersResponseTopicPartitionActiveProducer, error) {
+func (v *visit) openAt(in partition, offset string) (*requests.Producer, error) {
 	leader, _ := v.img.Topic(in.Topic).LeaderOf(in.ID)
 	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: in.Topic, Partitions: []int32{in.ID}}}}
 	resp, err := ask[*kmsg.DescribeProducersResponse](v, leader, req)
@@ -103,23 +107,4 @@ func (v *visit) checkHanging(in partition, producer int64) error {
 		return fmt.Errorf("The transaction does not hang: its coordinator knows it. Look for producer %d under Transactions.", producer)
 	}
 	return nil
-}
-
-func (v *visit) writeAbortMarker(in partition, of *kmsg.DescribeProducersResponseTopicPartitionActiveProducer) error {
-	leader, _ := v.img.Topic(in.Topic).LeaderOf(in.ID)
-	resp, err := ask[*kmsg.WriteTxnMarkersResponse](v, leader, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: of.ProducerID, ProducerEpoch: int16(of.ProducerEpoch), CoordinatorEpoch: max(0, of.CoordinatorEpoch),
-		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: in.Topic, Partitions: []int32{in.ID}}},
-	}}})
-	if err != nil {
-		return err
-	}
-	for _, m := range resp.Markers {
-		for _, t := range m.Topics {
-			for _, p := range t.Partitions {
-				err = failed(p.ErrorCode, nil)
-			}
-		}
-	}
-	return err
 }

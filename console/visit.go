@@ -118,6 +118,12 @@ func (r requestor) Request(_ context.Context, req kmsg.Request) (kmsg.Response, 
 	return ask[kmsg.Response](r.v, r.broker, req)
 }
 
+// ErrorFor implements requests.Client.
+func (requestor) ErrorFor(code int16, message *string) error { return failed(code, message) }
+
+// ownBroker is for the requests that any broker serves.
+func (v *visit) ownBroker() requestor { return requestor{v, v.site.o.BrokerID} }
+
 // askAll asks brokers side by side, each what request returns for it, and hands the answers
 // to take one after the other. A broker that does not answer is named on the page.
 func askAll[R kmsg.Response](v *visit, brokers []int32, request func(broker int32) kmsg.Request, take func(broker int32, resp R)) {
@@ -129,7 +135,7 @@ func askAll[R kmsg.Response](v *visit, brokers []int32, request func(broker int3
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				v.notice("Broker %d did not respond: %s", id, reason(err))
+				v.noticeNoResponse(id, err)
 				return
 			}
 			take(id, resp)
@@ -141,6 +147,10 @@ func askAll[R kmsg.Response](v *visit, brokers []int32, request func(broker int3
 		wg.Go(one)
 	}
 	wg.Wait()
+}
+
+func (v *visit) noticeNoResponse(broker int32, err error) {
+	v.notice("Broker %d did not respond: %s", broker, reason(err))
 }
 
 // active are the brokers that can be asked.

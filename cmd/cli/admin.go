@@ -38,6 +38,9 @@ func (a *Admin) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	return a.Limited(a.wire).Request(ctx, req)
 }
 
+// ErrorFor implements requests.Client.
+func (*Admin) ErrorFor(code int16, message *string) error { return Refusal(code, message) }
+
 // ErrUnanswered means that a response omits an item that was requested.
 var ErrUnanswered = errors.New("The broker's response lacks the requested item.")
 

@@ -52,6 +52,14 @@ func Refused(err error) error {
 	return Refusal(known.Code, nil)
 }
 
+// WithMessage gives an error with a Kafka code another message, unless the message is empty.
+func WithMessage(err error, message string) error {
+	if known, ok := errors.AsType[*Error](Refused(err)); ok && message != "" {
+		return Refusal(known.Code, &message)
+	}
+	return Refused(err)
+}
+
 // Class is the name of the exception that Kafka's Java client throws for the error.
 func (e *Error) Class() string {
 	const pkg = "org.apache.kafka.common.errors."

@@ -63,20 +63,6 @@ func (a *Admin) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.Resp
 // kadm has no timeout for single requests, so each of its methods that a command calls is wrapped
 // below. TestEveryRequestHasATimeout names a method that is missing.
 
-// AlterClientQuotas is kadm's method with the request timeout.
-func (a *Admin) AlterClientQuotas(ctx context.Context, entries []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error) {
-	ctx, cancel := a.RequestContext(ctx)
-	defer cancel()
-	return a.Client.AlterClientQuotas(ctx, entries)
-}
-
-// AlterUserSCRAMs is kadm's method with the request timeout.
-func (a *Admin) AlterUserSCRAMs(ctx context.Context, del []kadm.DeleteSCRAM, upsert []kadm.UpsertSCRAM) (kadm.AlteredUserSCRAMs, error) {
-	ctx, cancel := a.RequestContext(ctx)
-	defer cancel()
-	return a.Client.AlterUserSCRAMs(ctx, del, upsert)
-}
-
 // BrokerMetadata is kadm's method with the request timeout.
 func (a *Admin) BrokerMetadata(ctx context.Context) (kadm.Metadata, error) {
 	ctx, cancel := a.RequestContext(ctx)

@@ -121,11 +121,11 @@ var layers = map[string]layer{
 		third: []string{"github.com/twmb/franz-go/pkg/sasl", kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
 	"cmd/cli": {
-		ours:  []string{"doctor/diagnosis", "admin/grouplag", "admin/aclcheck", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
+		ours:  []string{"doctor/diagnosis", "admin/grouplag", "admin/aclcheck", "admin/requests", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
+		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/schemas": {
@@ -133,14 +133,14 @@ var layers = map[string]layer{
 		third: []string{sr, protocompile},
 	},
 	"cmd/cli/...": {
-		ours:  []string{"admin/outcome", "admin/offsetreset", "admin/aclcheck", "auth", "cmd/cli", "cmd/cli/internal/jsonfile", "cmd/cli/internal/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
+		ours:  []string{"admin/outcome", "admin/offsetreset", "admin/aclcheck", "auth", "cmd/cli", "cmd/cli/internal/jsonfile", "admin/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {
 		ours:  []string{"protocol", "broker/handler", "broker/secure", "auth", "metadata", "storage", "storage/vfs", "config"},
 		third: []string{kmsg, kerr, zerolog, xsys, prometheus},
 	},
-	"console":            {ours: []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
+	"console":            {ours: []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "admin/requests", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
@@ -211,6 +211,7 @@ var layers = map[string]layer{
 	"internal/background":    {},
 	"internal/diskwatch":     {},
 	"internal/backoff":       {},
+	"admin/requests":         {ours: []string{"admin/aclcheck", "admin/outcome", "auth", "metadata", "protocol"}, third: []string{kerr, kmsg}},
 	"admin/outcome":          {third: []string{kerr}},
 	"admin/offsetreset":      {ours: []string{"admin/outcome"}, third: []string{kerr, kmsg}},
 	"admin/recordjson":       {third: []string{"github.com/go-json-experiment/json"}},

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/aclcheck"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // Without one of principalOptions, a removal takes all ACLs of its resources.
@@ -346,7 +346,7 @@ func warnOfIdleEntries(ctx context.Context, c *call, admin *cli.Admin, wanted []
 	for _, w := range wanted {
 		acls = append(acls, w.acls()...)
 	}
-	for _, problem := range requests.ACLProblems(ctx, admin, acls) {
+	for _, problem := range admin.ACLProblems(ctx, acls) {
 		fmt.Fprintln(c.Err, "warning:", problem.Text)
 	}
 }

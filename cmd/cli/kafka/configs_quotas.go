@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // quotaKinds are what the protocol calls users, clients and addresses.
@@ -71,12 +72,12 @@ func setQuotas(ctx context.Context, admin *cli.Admin, t *target, add map[string]
 		return err
 	}
 	var absent []string
-	entry := kadm.AlterClientQuotaEntry{}
+	var changes []requests.QuotaChange
 	for _, key := range remove {
 		if len(old) == 0 || !slices.ContainsFunc(old[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == key }) {
 			absent = append(absent, key)
 		}
-		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
+		changes = append(changes, requests.QuotaChange{Key: key, Remove: true})
 	}
 	if len(absent) > 0 {
 		return &exception{invalidConfiguration, "Invalid config(s): " + strings.Join(absent, ",")}
@@ -86,16 +87,17 @@ func setQuotas(ctx context.Context, admin *cli.Admin, t *target, add map[string]
 		if err != nil {
 			return wrongArgument("Cannot parse quota configuration value for %s: %s", key, add[key])
 		}
-		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Value: value})
+		changes = append(changes, requests.QuotaChange{Key: key, Value: value})
 	}
+	var entity requests.Entity
 	for i, kind := range t.kinds {
-		part := kadm.ClientQuotaEntityComponent{Type: quotaKinds[kind]}
+		part := requests.EntityPart{Type: quotaKinds[kind]}
 		if t.names[i] != "" {
 			part.Name = &t.names[i]
 		}
-		entry.Entity = append(entry.Entity, part)
+		entity = append(entity, part)
 	}
-	return requests.AlterQuotas(ctx, admin, entry)
+	return requests.AlterQuotas(ctx, admin, entity, changes...)
 }
 
 // warnOfUserMistakes names input that Kafka accepts, but with another meaning than its author is likely to have in mind.
@@ -113,29 +115,29 @@ func (c *call) warnOfUserMistakes(t *target, add map[string]string) {
 var credential = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 func setPasswords(ctx context.Context, admin *cli.Admin, user string, add map[string]string, remove []string) error {
-	var gone []kadm.DeleteSCRAM
+	var gone []metadata.ScramMechanism
 	for _, name := range remove {
-		gone = append(gone, kadm.DeleteSCRAM{User: user, Mechanism: requests.Mechanisms[name]})
+		gone = append(gone, requests.Mechanisms[name])
 	}
-	var set []kadm.UpsertSCRAM
+	var set []requests.Password
 	for _, name := range slices.Sorted(maps.Keys(add)) {
 		m := credential.FindStringSubmatch(add[name])
 		if m == nil {
 			return wrongArgument("Invalid credential property %s=[hidden]; the form is [iterations=4096,password=...]", strings.ReplaceAll(name, "-", "_"))
 		}
-		iterations := int64(4096)
+		iterations := int64(requests.MinIterations)
 		if m[1] != "" && m[1] != "-1" {
 			var err error
 			if iterations, err = strconv.ParseInt(m[1], 10, 32); err != nil {
 				return wrongArgument("For input string: \"%s\"", m[1])
 			}
 		}
-		if iterations < 4096 {
+		if iterations < requests.MinIterations {
 			return wrongArgument("Iterations %d is less than the minimum 4096 required for %s", iterations, name)
 		}
-		set = append(set, kadm.UpsertSCRAM{User: user, Mechanism: requests.Mechanisms[name], Iterations: int32(iterations), Password: m[2]})
+		set = append(set, requests.Password{Credential: requests.Credential{Mechanism: requests.Mechanisms[name], Iterations: int32(iterations)}, Text: m[2]})
 	}
-	return requests.AlterCredentials(ctx, admin, gone, set)
+	return requests.AlterCredentials(ctx, admin, user, gone, set)
 }
 
 // quotasOf are the quotas of exactly these entities; of all of the kinds where none is
@@ -204,7 +206,7 @@ func describeQuotas(ctx context.Context, c *call, admin *cli.Admin, t *target) e
 			continue
 		}
 		if u.Err != nil {
-			err := requests.WithMessage(u.Err, u.ErrMessage)
+			err := cli.WithMessage(u.Err, u.ErrMessage)
 			fmt.Fprintf(c.Out, "Error retrieving SCRAM credential configs for user-principal '%s': ExecutionException: %s\n", u.User, thrown(err))
 			continue
 		}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/textfile"
 )
 

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // groupKind has what the tools for consumer groups, share groups and Streams groups do alike.
@@ -151,7 +150,7 @@ func (k groupKind) undeletable(ctx context.Context, admin *cli.Admin, ids []stri
 		case !strings.EqualFold(g.GroupType, k.name): // Kafka's text, but the group does not count as gone
 			rejected[id] = &exception{class(k.wrongKindError(id)), message(k.wrongKindError(id))}
 		case g.GroupState != "Empty":
-			rejected[id] = requests.WithMessage(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
+			rejected[id] = cli.WithMessage(kerr.NonEmptyGroup, fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(k.name), id))
 		}
 	}
 	// The list lacks the groups that the user may not describe.

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // withAdmin runs a function with a client that --bootstrap-server and --command-config describe.
@@ -67,7 +66,7 @@ func (c *call) requireVersion(ctx context.Context, node kmsg.Requestor, option s
 			return nil
 		}
 	}
-	return requests.WithMessage(kerr.UnsupportedVersion, "The cluster is too old for --"+option+".")
+	return cli.WithMessage(kerr.UnsupportedVersion, "The cluster is too old for --"+option+".")
 }
 
 // liveBrokers are the ids of the brokers that serve, in order.

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -170,7 +169,7 @@ func (r *reassigner) existingReplicas(ctx context.Context, topics []string) (rep
 	found, err := r.replicasOf(ctx, topics)
 	for _, topic := range topics {
 		if err == nil && found[topicPartition(topic, 0)] == nil {
-			err = requests.WithMessage(kerr.UnknownTopicOrPartition, "Topic "+topic+" not found.")
+			err = cli.WithMessage(kerr.UnknownTopicOrPartition, "Topic "+topic+" not found.")
 		}
 	}
 	return found, err
@@ -248,7 +247,7 @@ func (r *reassigner) rollback(ctx context.Context) (before placement, _ error) {
 		return before, err
 	}
 	if unknown := slices.DeleteFunc(planned, func(tp cli.TopicPartition) bool { return before.replicas[tp] != nil }); len(unknown) > 0 {
-		return before, requests.WithMessage(kerr.UnknownTopicOrPartition, "Unable to find partition: "+text.Join(unknown, ", "))
+		return before, cli.WithMessage(kerr.UnknownTopicOrPartition, "Unable to find partition: "+text.Join(unknown, ", "))
 	}
 	maps.DeleteFunc(before.replicas, func(tp cli.TopicPartition, _ []int32) bool { return r.plan.replicas[tp] == nil })
 	before.dirs = r.currentDirs(ctx, live, before.replicas)

@@ -12,14 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
 
 var shareGroups = groupKind{
 	name: "share", states: []string{"Stable", "Dead", "Empty"},
 	wrongKindError: func(id string) error {
-		return requests.WithMessage(kerr.GroupIDNotFound, "Group '"+id+"' is not a share group.")
+		return cli.WithMessage(kerr.GroupIDNotFound, "Group '"+id+"' is not a share group.")
 	},
 }
 

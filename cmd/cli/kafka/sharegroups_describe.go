@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 )
 
 // sharePartitions are where a share group stands. With a partition's error it returns the others.
@@ -21,7 +20,7 @@ func sharePartitions(offsets cli.Result[cli.ShareOffsets]) (map[cli.TopicPartiti
 		for _, p := range t.Partitions {
 			tp := topicPartition(t.Topic, p.Partition)
 			if rejection := cli.Refusal(p.ErrorCode, p.ErrorMessage); rejection != nil {
-				err = cmp.Or(err, requests.WithMessage(rejection, tp.String()+": "+rejection.Error()))
+				err = cmp.Or(err, cli.WithMessage(rejection, tp.String()+": "+rejection.Error()))
 				continue
 			}
 			out[tp] = p

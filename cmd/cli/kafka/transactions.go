@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -154,7 +153,7 @@ func transactionOf(ctx context.Context, admin *cli.Admin, id string) (transactio
 		}
 	}
 	if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
-		return t, requests.WithMessage(kerr.TransactionalIDNotFound, "DescribeTransactions request for transactionalId `"+id+"` failed because the ID could not be found")
+		return t, cli.WithMessage(kerr.TransactionalIDNotFound, "DescribeTransactions request for transactionalId `"+id+"` failed because the ID could not be found")
 	}
 	return t, cli.Refusal(t.ErrorCode, nil)
 }

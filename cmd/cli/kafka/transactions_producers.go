@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -16,7 +17,7 @@ import (
 // activeProducer is what a partition knows of a producer.
 type activeProducer struct {
 	cli.TopicPartition
-	kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+	requests.Producer
 }
 
 // producersOf asks the leaders, or the broker of --broker-id. With an error it returns the
@@ -126,18 +127,7 @@ func abortTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
 	case t.State == "Ongoing" || t.State == "PrepareCommit":
 		return c.quit("The transaction is not hanging: its coordinator has %q in the state %s, with the epoch %d", t.TransactionalID, t.State, t.ProducerEpoch)
 	}
-	req := kmsg.NewPtrWriteTxnMarkersRequest()
-	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
-		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: p.Topic, Partitions: []int32{p.Partition}}},
-	}}
-	resp, err := req.RequestWith(ctx, admin)
-	if err == nil {
-		err = cli.ErrUnanswered
-		if m := resp.Markers; len(m) == 1 && len(m[0].Topics) == 1 && len(m[0].Topics[0].Partitions) == 1 {
-			err = cli.Refusal(m[0].Topics[0].Partitions[0].ErrorCode, nil)
-		}
-	}
+	err = requests.WriteAbortMarker(ctx, admin, p.TopicPartition, p.Producer)
 	return failedTo(err, "abort transaction of producer %d on partition %s", p.ProducerID, p.TopicPartition)
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/aclcheck"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/usergroup"
 )
@@ -60,7 +60,7 @@ func newACLCreate(f *flags) *cobra.Command {
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) (err error) {
 				acls := a.creations()
-				for _, problem := range requests.ACLProblems(ctx, admin, acls) {
+				for _, problem := range admin.ACLProblems(ctx, acls) {
 					// Whether the brokers read groups is unknown without DESCRIBE_CONFIGS, and ACLs may be prepared beforehand.
 					if problem.Certain && !strings.HasPrefix(a.principals[0], usergroup.Prefix) {
 						return errors.New(problem.Text)
@@ -73,7 +73,7 @@ func newACLCreate(f *flags) *cobra.Command {
 				if dryRun {
 					defer f.noteDryRun()
 				} else {
-					acls, err = requests.AddACLs(ctx, admin, acls)
+					acls, err = addACLs(ctx, admin, acls)
 				}
 				return f.printACLs(cmd.OutOrStdout(), acls, err)
 			})
@@ -96,7 +96,7 @@ func newACLList(f *flags) *cobra.Command {
 				return err
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				acls, err := allACLs(ctx, admin)
+				acls, err := requests.AllACLs(ctx, admin)
 				acls = slices.DeleteFunc(acls, func(acl requests.ACL) bool { return !a.concerns(acl) })
 				return f.printACLs(cmd.OutOrStdout(), acls, err)
 			})
@@ -155,7 +155,7 @@ func newACLDelete(f *flags) *cobra.Command {
 
 // aclsToDelete takes ACLs that deny only with --deny, because their deletion grants access.
 func (f *flags) aclsToDelete(ctx context.Context, admin *cli.Admin, a *aclFlags) ([]requests.ACL, error) {
-	acls, err := allACLs(ctx, admin)
+	acls, err := requests.AllACLs(ctx, admin)
 	if err != nil {
 		return nil, err
 	}
@@ -171,17 +171,15 @@ func (f *flags) aclsToDelete(ctx context.Context, admin *cli.Admin, a *aclFlags)
 	return acls, nil
 }
 
-func allACLs(ctx context.Context, admin *cli.Admin) (acls []requests.ACL, _ error) {
-	resources, err := requests.FindACLs(ctx, admin, kmsg.ACLResourceTypeAny, "", kmsg.ACLResourcePatternTypeAny)
-	for _, r := range resources {
-		for _, a := range r.ACLs {
-			acls = append(acls, requests.ACL{
-				ResourceType: r.ResourceType, ResourceName: r.ResourceName, ResourcePatternType: r.ResourcePatternType,
-				Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
-			})
+// addACLs returns the ACLs that the broker has accepted, and the first error.
+func addACLs(ctx context.Context, admin *cli.Admin, acls []requests.ACL) (created []requests.ACL, _ error) {
+	results, err := requests.AddACLs(ctx, admin, acls)
+	for i, result := range results {
+		if result == nil {
+			created = append(created, acls[i])
 		}
 	}
-	return acls, err
+	return created, err
 }
 
 type aclRow struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/aclcheck"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/admin/requests"
 )
 
 // aclFlags describe the ACLs to create, or select existing ACLs.

@@ -13,11 +13,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -84,34 +82,23 @@ func (e quotaEntity) cells() (cells []string) {
 	return cells
 }
 
-func (e quotaEntity) alter(ctx context.Context, admin *cli.Admin, changes []kadm.AlterClientQuotaOp) error {
-	entry := kadm.AlterClientQuotaEntry{Ops: changes}
+func (e quotaEntity) parts() (parts requests.Entity) {
 	for kind, name := range e {
-		entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: name})
+		parts = append(parts, requests.EntityPart{Type: kind, Name: name})
 	}
-	return requests.AlterQuotas(ctx, admin, entry)
+	return parts
 }
 
 // quotas returns the entity's quotas. Unless strict is set, it includes those of entities with further types.
 func (e quotaEntity) quotas(ctx context.Context, admin *cli.Admin, strict bool) ([]quotaRow, error) {
-	var filter []kadm.DescribeClientQuotaComponent
-	for kind, name := range e {
-		part := kadm.DescribeClientQuotaComponent{Type: kind, MatchName: name, MatchType: kmsg.QuotasMatchTypeExact}
-		if name == nil {
-			part.MatchType = kmsg.QuotasMatchTypeDefault
-		}
-		filter = append(filter, part)
-	}
-	found, err := admin.DescribeClientQuotas(ctx, strict, filter)
+	found, err := requests.FindQuotas(ctx, admin, e.parts(), strict)
 	rows := []quotaRow{}
 	for _, q := range found {
 		entity := quotaEntity{}
 		for _, part := range q.Entity {
 			entity[part.Type] = part.Name
 		}
-		for _, v := range q.Values {
-			rows = append(rows, quotaRow{entity, v.Key, v.Value})
-		}
+		rows = append(rows, quotaRow{entity, q.Key, q.Value})
 	}
 	return rows, err
 }
@@ -163,17 +150,17 @@ func newQuotaSet(f *flags) *cobra.Command {
 				return err
 			}
 			var rows []quotaRow
-			var changes []kadm.AlterClientQuotaOp
+			var changes []requests.QuotaChange
 			for _, pair := range splitQuotas(pairs) {
 				row, err := entity.parseQuota(pair)
 				if err != nil {
 					return err
 				}
 				rows = append(rows, row)
-				changes = append(changes, kadm.AlterClientQuotaOp{Key: row.Quota, Value: row.Value})
+				changes = append(changes, requests.QuotaChange{Key: row.Quota, Value: row.Value})
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				if err := entity.alter(ctx, admin, changes); err != nil {
+				if err := requests.AlterQuotas(ctx, admin, entity.parts(), changes...); err != nil {
 					return err
 				}
 				f.warnOfUnusedEntity(ctx, entity)
@@ -253,11 +240,11 @@ func newQuotaDelete(f *flags) *cobra.Command {
 				if len(rows) == 0 || len(rows) < len(keys) {
 					return errors.New("no such quota is set, and nothing was changed; gregor quota list shows all quotas")
 				}
-				var changes []kadm.AlterClientQuotaOp
+				var changes []requests.QuotaChange
 				for _, r := range rows {
-					changes = append(changes, kadm.AlterClientQuotaOp{Key: r.Quota, Remove: true})
+					changes = append(changes, requests.QuotaChange{Key: r.Quota, Remove: true})
 				}
-				if err := entity.alter(ctx, admin, changes); err != nil {
+				if err := requests.AlterQuotas(ctx, admin, entity.parts(), changes...); err != nil {
 					return err
 				}
 				defer fmt.Fprintln(f.session.Err, text.Count(len(rows), "quota"), "deleted")

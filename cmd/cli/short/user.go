@@ -9,18 +9,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/internal/requests"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
-const (
-	userPrefix = "User:"
-	// scramIterations is the default of Kafka's tools.
-	scramIterations = 4096
-)
+const userPrefix = "User:"
 
 func newUser(f *flags) *cobra.Command {
 	cmd := &cobra.Command{Use: "user", Short: "Create, list and delete SCRAM users, and change their passwords", Args: oneOf, RunE: help}
@@ -33,11 +28,11 @@ type userRow struct {
 	Mechanisms []string `json:"mechanisms"`
 }
 
-func (f *flags) printUsers(out io.Writer, users ...kadm.DescribedUserSCRAM) error {
+func (f *flags) printUsers(out io.Writer, users ...requests.User) error {
 	rows, lines := []userRow{}, &table{head: []string{"USER", "MECHANISMS"}, empty: "no SCRAM users"}
 	for _, user := range users {
-		row := userRow{User: user.User}
-		for _, credential := range user.CredInfos {
+		row := userRow{User: user.Name}
+		for _, credential := range user.Credentials {
 			row.Mechanisms = append(row.Mechanisms, credential.Mechanism.String())
 		}
 		slices.Sort(row.Mechanisms)
@@ -47,20 +42,9 @@ func (f *flags) printUsers(out io.Writer, users ...kadm.DescribedUserSCRAM) erro
 	return f.print(out, rows, lines)
 }
 
-// findUser returns a user without credentials if there is no such user.
-func findUser(ctx context.Context, admin *cli.Admin, name string) (kadm.DescribedUserSCRAM, error) {
-	users, err := admin.DescribeUserSCRAMs(ctx, name)
-	user := users[name]
-	user.User = name
-	if user.Err != nil && !errors.Is(user.Err, kerr.ResourceNotFound) {
-		err = requests.WithMessage(user.Err, user.ErrMessage)
-	}
-	return user, cli.Refused(err)
-}
-
-func existingUser(ctx context.Context, admin *cli.Admin, name string) (kadm.DescribedUserSCRAM, error) {
-	user, err := findUser(ctx, admin, name)
-	if err == nil && len(user.CredInfos) == 0 {
+func existingUser(ctx context.Context, admin *cli.Admin, name string) (requests.User, error) {
+	user, err := requests.FindUser(ctx, admin, name)
+	if err == nil && len(user.Credentials) == 0 {
 		err = fmt.Errorf("there is no SCRAM user %s; gregor user list shows the names", name)
 	}
 	return user, err
@@ -74,11 +58,11 @@ func newUserList(f *flags) *cobra.Command {
 		Args:       cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				users, err := admin.DescribeUserSCRAMs(ctx)
+				users, err := requests.AllUsers(ctx, admin)
 				if err != nil {
 					return err
 				}
-				return f.printUsers(cmd.OutOrStdout(), users.Sorted()...)
+				return f.printUsers(cmd.OutOrStdout(), users...)
 			})
 		},
 	}
@@ -118,14 +102,14 @@ func newUserCreate(f *flags) *cobra.Command {
 				mechanisms = sortedKeys(requests.Mechanisms)
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				user, err := findUser(ctx, admin, names[0])
-				switch exists := len(user.CredInfos) > 0; {
+				user, err := requests.FindUser(ctx, admin, names[0])
+				switch exists := len(user.Credentials) > 0; {
 				case err != nil:
 					return err
 				case exists && mayExist:
 					return f.printUsers(cmd.OutOrStdout(), user)
 				case exists:
-					return fmt.Errorf("the user %s exists; gregor user alter changes the password", user.User)
+					return fmt.Errorf("the user %s exists; gregor user alter changes the password", user.Name)
 				}
 				return f.setPassword(ctx, admin, user, mechanisms, cmd.OutOrStdout())
 			})
@@ -157,26 +141,26 @@ func newUserAlter(f *flags) *cobra.Command {
 }
 
 // setPassword replaces all credentials of a user, so that no old password stays valid, and adds credentials for further mechanisms.
-func (f *flags) setPassword(ctx context.Context, admin *cli.Admin, user kadm.DescribedUserSCRAM, added []string, out io.Writer) error {
+func (f *flags) setPassword(ctx context.Context, admin *cli.Admin, user requests.User, added []string, out io.Writer) error {
 	for _, name := range added {
 		mechanism, ok := requests.Mechanisms[strings.ToUpper(name)]
 		if !ok {
 			return fmt.Errorf("the mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not %q", name)
 		}
-		if !slices.ContainsFunc(user.CredInfos, func(c kadm.CredInfo) bool { return c.Mechanism == mechanism }) {
-			user.CredInfos = append(user.CredInfos, kadm.CredInfo{Mechanism: mechanism, Iterations: scramIterations})
+		if !slices.ContainsFunc(user.Credentials, func(c requests.Credential) bool { return c.Mechanism == mechanism }) {
+			user.Credentials = append(user.Credentials, requests.Credential{Mechanism: mechanism, Iterations: requests.MinIterations})
 		}
 	}
-	password, err := f.readPassword(ctx, user.User)
+	password, err := f.readPassword(ctx, user.Name)
 	if err != nil {
 		return err
 	}
-	for i, c := range user.CredInfos {
-		err := requests.AlterCredentials(ctx, admin, nil, []kadm.UpsertSCRAM{{User: user.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Password: password}})
+	for i, c := range user.Credentials {
+		err := requests.AlterCredentials(ctx, admin, user.Name, nil, []requests.Password{{Credential: c, Text: password}})
 		if err != nil && i > 0 {
-			return fmt.Errorf("the password is set for %s, but not for %s; run gregor user alter with --add-mechanism %[2]s: %w", user.CredInfos[0].Mechanism, c.Mechanism, err)
+			return fmt.Errorf("the password is set for %s, but not for %s; run gregor user alter with --add-mechanism %[2]s: %w", user.Credentials[0].Mechanism, c.Mechanism, err)
 		} else if err != nil {
-			return fmt.Errorf("%s: %w", user.User, err)
+			return fmt.Errorf("%s: %w", user.Name, err)
 		}
 	}
 	return f.printUsers(out, user)
@@ -191,7 +175,7 @@ func newUserDelete(f *flags) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) (failed error) {
-				acls, _ := allACLs(ctx, admin) // only for a note, and the cluster may have no authorizer
+				acls, _ := requests.AllACLs(ctx, admin) // only for a note, and the cluster may have no authorizer
 				for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 					if err := deleteUser(ctx, admin, name); err != nil {
 						failed = errors.Join(failed, err)
@@ -210,8 +194,8 @@ func deleteUser(ctx context.Context, admin *cli.Admin, name string) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range user.CredInfos {
-		if err := requests.AlterCredentials(ctx, admin, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil); err != nil {
+	for _, c := range user.Credentials {
+		if err := requests.AlterCredentials(ctx, admin, name, []metadata.ScramMechanism{c.Mechanism}, nil); err != nil {
 			return fmt.Errorf("%s: the credential for %s: %w", name, c.Mechanism, err)
 		}
 	}

@@ -9,12 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Deletion is the result of Purge for one partition.
 type Deletion struct {
-	cli.TopicPartition
+	protocol.TopicPartition
 	// Start is the partition's first offset afterwards.
 	Start int64
 	Err   error
@@ -22,10 +23,10 @@ type Deletion struct {
 
 // Purge deletes the records before an offset in each partition, and returns the results in the order of the partitions. It fails
 // only if no leader responds, because the other leaders delete their records even if one cannot be asked.
-func Purge(ctx context.Context, admin *cli.Admin, before map[cli.TopicPartition]int64, timeout time.Duration) (results []Deletion, _ error) {
-	partitions := slices.SortedFunc(maps.Keys(before), cli.TopicPartition.Compare)
+func Purge(ctx context.Context, c Client, before map[protocol.TopicPartition]int64, timeout time.Duration) (results []Deletion, _ error) {
+	partitions := slices.SortedFunc(maps.Keys(before), protocol.TopicPartition.Compare)
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.TimeoutMillis = int32(timeout.Milliseconds())
+	req.Version, req.TimeoutMillis = 2, int32(timeout.Milliseconds())
 	for _, tp := range partitions {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: tp.Topic})
@@ -33,23 +34,23 @@ func Purge(ctx context.Context, admin *cli.Admin, before map[cli.TopicPartition]
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: tp.Partition, Offset: before[tp]})
 	}
-	resp, err := req.RequestWith(ctx, admin)
+	resp, err := req.RequestWith(ctx, c)
 	if resp == nil {
 		return nil, err
 	}
-	responses := map[cli.TopicPartition]Deletion{}
+	responses := map[protocol.TopicPartition]Deletion{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			tp := cli.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-			responses[tp] = Deletion{tp, p.LowWatermark, cli.Refusal(p.ErrorCode, nil)}
+			tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			responses[tp] = Deletion{tp, p.LowWatermark, result(c, p.ErrorCode, nil)}
 		}
 	}
 	for _, tp := range partitions {
-		result, responded := responses[tp]
+		deletion, responded := responses[tp]
 		if !responded {
-			result = Deletion{TopicPartition: tp, Err: cmp.Or(cli.Refused(err), cli.ErrUnanswered)}
+			deletion = Deletion{TopicPartition: tp, Err: cmp.Or(worded(c, err), outcome.ErrNoResponse)}
 		}
-		results = append(results, result)
+		results = append(results, deletion)
 	}
 	return results, nil
 }

@@ -52,7 +52,7 @@ func (e *exam) sees(all ...resource) bool {
 func (e *exam) seesTopic(name string) bool { return e.sees(resource{metadata.ACLTopic, name}) }
 
 // run runs checks side by side, and leaves behind those that hang.
-func (e *exam) run(ctx context.Context, limit time.Duration, checks []check) {
+func (e *exam) run(ctx context.Context, limit time.Duration, checks []step) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	done := make([]chan results, len(checks))
@@ -94,6 +94,7 @@ func (e *exam) unchecked(format string, args ...any) {
 func (e *exam) report(severity diagnosis.Severity, check, summary string, args ...any) *finding {
 	f := &finding{About: []resource{theCluster}}
 	f.Check, f.Kind, f.Severity, f.Summary = check, check, severity, fmt.Sprintf(summary, args...)
+	f.Scope = diagnosis.CheckNamed(check).Scope // The broker that is asked may run an older release, which lacks the check.
 	e.found.Findings = append(e.found.Findings, f)
 	return f
 }

@@ -53,14 +53,42 @@ func linked(t *testing.T, reference string) string {
 	return ""
 }
 
-func TestManualHasEachKindAndEachCure(t *testing.T) {
-	for _, kind := range causesFirst {
-		if !strings.Contains(linked(t, "doctor#checks"), "`"+kind+"`") {
-			t.Errorf("docs/doctor.md lacks %s", kind)
+// sourcesOfFindings are the files that report findings, without their tests.
+func sourcesOfFindings() []string {
+	sources, _ := filepath.Glob("*.go")
+	sources = slices.DeleteFunc(sources, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+	return append(sources, root+"cmd/cli/doctor.go", root+"cmd/cli/doctor_connection.go")
+}
+
+func TestManualAndCodeHaveTheChecksOfTheTable(t *testing.T) {
+	var code strings.Builder
+	for _, source := range sourcesOfFindings() {
+		code.WriteString(read(t, source))
+	}
+	var named []string
+	for _, cell := range regexp.MustCompile(`(?m)^\|[^|]+`).FindAllString(linked(t, "doctor#checks"), -1)[2:] { // after the table's head
+		named = append(named, regexp.MustCompile(`[a-z-]+`).FindAllString(cell, -1)...)
+	}
+	for _, c := range diagnosis.Checks {
+		if !slices.Contains(named, c.Name) {
+			t.Errorf("docs/doctor.md lacks %s", c.Name)
+		}
+		if !strings.Contains(code.String(), `"`+c.Name+`"`) {
+			t.Errorf("nothing reports %s", c.Name)
 		}
 	}
-	sources, _ := filepath.Glob("*.go")
-	for _, source := range append(sources, root+"cmd/cli/doctor.go", root+"cmd/cli/doctor_connection.go") {
+	for _, call := range regexp.MustCompile(`\.report\([^"\n]*, "([a-z-]+)", "`).FindAllStringSubmatch(code.String(), -1) {
+		named = append(named, call[1])
+	}
+	for _, name := range named {
+		if diagnosis.Rank(name) < 0 {
+			t.Errorf("diagnosis.Checks lacks %s", name)
+		}
+	}
+}
+
+func TestManualHasEachCure(t *testing.T) {
+	for _, source := range sourcesOfFindings() {
 		for _, reference := range manual.Reference.FindAllString(read(t, source), -1) {
 			linked(t, reference)
 		}

@@ -124,8 +124,7 @@ func (f Finding) resource() string { return cmp.Or(f.Group, f.TransactionalID, t
 
 // Introduces reports whether the summary names the owner of a block.
 func (f Finding) Introduces(name string) bool {
-	isAboutApplication := f.Check == "client-load" || f.Check == "client-connections"
-	return name == f.resource() || isAboutApplication && name == f.Application
+	return name == f.resource() || CheckNamed(f.Check).namesApplication && name == f.Application
 }
 
 // Family is equal for an application's findings of one kind that differ only in figures, in generated ids, or in the resources of one error.

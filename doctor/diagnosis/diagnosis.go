@@ -53,16 +53,6 @@ const (
 	OfApplications Scope = "applications"
 )
 
-func scopeOf(check string) Scope {
-	if area, _, _ := strings.Cut(check, "-"); area == "client" || area == "group" || area == "schema" {
-		return OfApplications
-	}
-	if check == "unknown-topic" || check == "similar-topic" || check == "recreated-topic" || check == "open-transaction" {
-		return OfApplications
-	}
-	return OfCluster
-}
-
 // Finding is one result of a check.
 type Finding struct {
 	// Check is a stable name for scripts, such as "broker-down".
@@ -71,7 +61,7 @@ type Finding struct {
 	Summary  string   `json:"summary"`
 	Detail   string   `json:"detail,omitempty"`
 	Cure     string   `json:"cure"`
-	// Scope follows from Check. Report.Add sets it.
+	// Scope follows from Check. Report.Add sets it if it is empty.
 	Scope Scope `json:"scope"`
 	// Application, Group, Topics and TransactionalID are set as far as the finding names them. Application is as in gregor client list.
 	Application     string   `json:"application,omitempty"`
@@ -114,7 +104,7 @@ func NewReport() *Report { return &Report{[]Finding{}, []Finding{}, []string{}} 
 
 // Add appends a finding to the problems or to the notes.
 func (r *Report) Add(f Finding) {
-	f.Scope = cmp.Or(f.Scope, scopeOf(f.Check))
+	f.Scope = cmp.Or(f.Scope, CheckNamed(f.Check).Scope)
 	if f.Severity == Note {
 		r.Notes = append(r.Notes, f)
 	} else {

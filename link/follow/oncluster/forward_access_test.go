@@ -65,6 +65,7 @@ func TestForwardIsRejectedUntilItsRisksAreAccepted(t *testing.T) {
 		{"old-producer-ids", withLogin, func(f *following, _ *follow.AddRequest) {
 			_, _, err := f.clientOf("admin").ProducerID(f.ctx)
 			f.must(err)
+			f.here.Await("the block of producer ids", (*metadata.Image).GaveLowProducerIDs) // the response does not wait for the watch
 		}},
 	} {
 		clustertest.RunCase(t, tc.risks, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {

@@ -244,6 +244,8 @@ func TestForwarding(t *testing.T) {
 			f.source.Produce("orders", "direct")
 			f.send(batchOf(-1, "moved"))
 			f.wantOffsets(1)
+			f.source.Produce("orders", "direct") // the link may have taken the first record for a part of its first copy
+			f.until("the direct write", func(st *follow.Status) bool { return slices.Contains(st.Migration.TopicsWrittenAtSource, "orders") })
 			revision, results := f.here.Image().Link().Revision, make(chan *follow.SwitchResult, 1)
 			go func() { results <- f.switchOver(follow.SwitchRequest{Wait: true, PatienceMs: 3000}) }()
 			for ; len(results) == 0; time.Sleep(300 * time.Millisecond) {

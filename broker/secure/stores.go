@@ -126,6 +126,9 @@ func readTrustStore(kind string, data []byte, password string) ([]*x509.Certific
 	var err error
 	switch storeType(kind, data) {
 	case typePEM:
+		if bytes.Contains(data, []byte("BEGIN")) && bytes.Contains(data, []byte("B\x00E\x00G\x00I\x00N")) {
+			return nil, errors.New("has certificates in both UTF-8 and UTF-16: save each part as UTF-8 before you join them")
+		}
 		certs, err = pemCertificates(pemBlocks(string(text.Convert(data))))
 	case typeJKS:
 		certs, err = readJKSTrusted(data, password)

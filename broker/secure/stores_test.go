@@ -88,6 +88,9 @@ func TestPEMAsPeopleWriteIt(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
+	if _, err := readTrustStore(typePEM, append(utf16Bytes("\ufeff"+string(a.PEM)), cert...), ""); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("a trust store in two encodings: %v", err)
+	}
 	block, _ := pem.Decode(key)
 	private, err := pkcs8.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {

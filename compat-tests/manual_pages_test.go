@@ -70,7 +70,7 @@ func TestTaskPages(t *testing.T) {
 		`billing +invoices +0 +3 +5 +2 `,
 		`\ninvoices +0 +3 +0\n`,
 		`billing +invoices +0 +1\b`,
-		`alice .*consumer_byte_rate +2 MB/s`,
+		`alice .*consumer_byte_rate +2\.0 MB/s`,
 		`\n1 +localhost +` + port,
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {

@@ -107,7 +107,7 @@ func (p *Point) endOfTieredRecords(ctx context.Context, store remote.Store, c Cu
 	low, end := key.End, int64(-1)
 	for tries := 0; tries < 2 && end < 0 && low > key.Start; tries++ {
 		r := p.newReading(c, func(batches []byte) error {
-			for b, rest, err := protocol.NextBatch(batches); err == nil; b, rest, err = protocol.NextBatch(rest) {
+			for b := range protocol.Batches(batches) {
 				if low = min(low, b.BaseOffset()); hasRecords(b) {
 					end = b.LastOffset() + 1
 				}

@@ -80,15 +80,9 @@ func (s preparedCommits) replay(batches []byte) error {
 	return nil
 }
 
-func (s preparedCommits) replayBatch(b protocol.Batch) (err error) {
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxInflatedStates); err != nil {
-			return err
-		}
-	}
-	records := protocol.NewRecordReader(payload, b.Count())
-	for record, ok := records.Next(); ok; record, ok = records.Next() {
+func (s preparedCommits) replayBatch(b protocol.Batch) error {
+	records := b.Records(maxInflatedStates)
+	for record := range records.All {
 		if txn := kmsg.NewTxnMetadataValue(); txn.ReadFrom(record.Value) == nil && txn.State == kmsg.TransactionStatePrepareCommit {
 			s[string(record.Key)] = txn
 		} else {

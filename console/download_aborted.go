@@ -44,7 +44,7 @@ func outcomesIn(resp *kmsg.FetchResponseTopicPartition) outcomes {
 	})
 	found := outcomes{map[int64]recordjson.Transaction{}, resp.LastStableOffset}
 	byProducer := map[int64]recordjson.Transaction{}
-	for batch, rest, err := protocol.NextBatch(resp.RecordBatches); err == nil; batch, rest, err = protocol.NextBatch(rest) {
+	for batch := range protocol.Batches(resp.RecordBatches) {
 		for ; len(listed) > 0 && listed[0].FirstOffset <= batch.LastOffset(); listed = listed[1:] {
 			byProducer[listed[0].ProducerID] = recordjson.Aborted
 		}

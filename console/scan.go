@@ -436,7 +436,7 @@ func unpack(records []record, of partition, batch protocol.Batch, from, to int64
 		return records, 0, fmt.Errorf("offset %d: %w", batch.BaseOffset(), err)
 	}
 	r := protocol.NewRecordReader(payload, batch.Count())
-	for rec, ok := r.Next(); ok; rec, ok = r.Next() {
+	for rec := range r.All {
 		one.Offset = batch.BaseOffset() + int64(rec.OffsetDelta)
 		if one.Offset < from || one.Offset >= to {
 			continue

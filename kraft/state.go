@@ -79,15 +79,8 @@ const mostUnpacked = 256 << 20
 
 // Apply takes a batch in.
 func (s *State) Apply(b protocol.Batch) error {
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		var err error
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, mostUnpacked); err != nil {
-			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
-		}
-	}
-	records := protocol.NewRecordReader(payload, b.Count())
-	for rec, ok := records.Next(); ok; rec, ok = records.Next() {
+	records := b.Records(mostUnpacked)
+	for rec := range records.All {
 		take := s.take
 		if b.IsControl() {
 			take = func(value []byte) error { return s.control(rec.Key, value) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,6 +92,19 @@ func NextBatch(b []byte) (batch Batch, rest []byte, err error) {
 		return nil, b, ErrBatchShort
 	}
 	return Batch(b[:total:total]), b[total:], nil
+}
+
+// Batches iterates over the whole batches in b. It ends silently at the first
+// error of [NextBatch], which suits bytes that were checked before, or that may
+// end within a batch, as a fetch does. To report damage, call NextBatch.
+func Batches(b []byte) iter.Seq[Batch] {
+	return func(yield func(Batch) bool) {
+		for batch, rest, err := NextBatch(b); err == nil; batch, rest, err = NextBatch(rest) {
+			if !yield(batch) {
+				return
+			}
+		}
+	}
 }
 
 // IsBatchShort reports whether err of [NextBatch] says that bytes are missing

@@ -52,10 +52,10 @@ func (*RecordError) Unwrap() error { return kerr.InvalidRecord }
 // them. A well-formed payload holds exactly the declared count and nothing
 // after it; [RecordReader.Err] is nil only then.
 //
-//	r := NewRecordReader(payload, batch.Count())
-//	for rec, ok := r.Next(); ok; rec, ok = r.Next() {
+//	records := batch.Records(limit)
+//	for record := range records.All {
 //	}
-//	if err := r.Err(); err != nil {
+//	if err := records.Err(); err != nil {
 type RecordReader struct {
 	payload []byte
 	at      int
@@ -77,6 +77,38 @@ func NewRecordReader(payload []byte, count int32) RecordReader {
 		r.fail("record count is more than the payload can hold")
 	}
 	return r
+}
+
+// Records returns a reader over the records of the batch. A compressed payload is
+// decompressed into new memory of at most limit bytes. If that fails, the reader has
+// no records, and its Err is the error of [Decompress]. An uncompressed payload is
+// read in place, whatever its size.
+func (b Batch) Records(limit int) RecordReader {
+	if b.Codec() == None {
+		return NewRecordReader(b.Payload(), b.Count())
+	}
+	payload, err := Decompress(nil, b.Codec(), b.Payload(), limit)
+	if err != nil {
+		return RecordReader{err: err}
+	}
+	return NewRecordReader(payload, b.Count())
+}
+
+// Size is the length of the decompressed payload.
+func (r *RecordReader) Size() int { return len(r.payload) }
+
+// All iterates over the remaining records, as Next returns them. Check Err afterwards.
+func (r *RecordReader) All(yield func(Record) bool) { r.each(true, yield) }
+
+// WithoutHeaders iterates over the remaining records, as Skim returns them. Check Err afterwards.
+func (r *RecordReader) WithoutHeaders(yield func(Record) bool) { r.each(false, yield) }
+
+func (r *RecordReader) each(withHeaders bool, yield func(Record) bool) {
+	for {
+		if record, ok := r.next(withHeaders); !ok || !yield(record) {
+			return
+		}
+	}
 }
 
 // Next returns the next record. Its slices alias the payload, and Headers is

@@ -198,7 +198,7 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 // highestEpoch returns the highest leader epoch of some batches.
 func highestEpoch(records []byte) (highest int32) {
 	highest = NoEpoch
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		highest = max(highest, b.LeaderEpoch())
 	}
 	return highest

@@ -44,7 +44,7 @@ func forwardedKeyOf(b protocol.Batch) forwardedKey {
 
 // noteWriters records the last batch that a client has written directly to the source. The caller holds mu.
 func (c *copying) noteWriters(records []byte, now time.Duration) {
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		if !b.IsControl() && b.Count() > 0 && b.LastOffset() >= c.firstEnd && c.forwarded[forwardedKeyOf(b)] == 0 {
 			c.written, c.writer = now, b.ProducerID()
 		}

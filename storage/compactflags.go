@@ -46,7 +46,7 @@ func (l *Log) restoreFlags(records []byte) {
 		return
 	}
 	var ended []int64
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		switch id := b.ProducerID(); {
 		case slices.Contains(ended, id):
 		case b.IsControl() && l.producers.byID[id] != nil && l.producers.byID[id].txnFirst() >= 0:
@@ -58,7 +58,7 @@ func (l *Log) restoreFlags(records []byte) {
 }
 
 func hasBatch(records []byte, match func(protocol.Batch) bool) bool {
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		if match(b) {
 			return true
 		}

@@ -133,7 +133,7 @@ func (s *Slice) copyWithoutEmptyBatches() (copied bool) {
 		return false
 	}
 	var kept []byte
-	for b, rest, err := protocol.NextBatch(all); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(all) {
 		if b.Count() > 0 && !forgetsProducer(b) {
 			kept, s.UpTo = append(kept, b...), b.LastOffset()+1
 		}

@@ -35,7 +35,7 @@ func (l *Log) AgeOfEndMs(now time.Time, aheadMs int64) (age int64, hasRecords bo
 // FirstGap returns the first offset from an offset on that some fetched batches have no record for, because compaction has
 // removed it. For a batch that lacks some of its records, this is the batch's first offset. The last batch may be cut off.
 func FirstGap(records []byte, from int64) (offset int64, found bool) {
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		if b.BaseOffset() > from || b.Count() <= b.LastOffsetDelta() {
 			return from, true
 		}

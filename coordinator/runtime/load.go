@@ -130,20 +130,9 @@ func (l *loop[S]) replayBatch(b protocol.Batch) (int64, error) {
 		l.noteMarker(b.BaseOffset(), m)
 		return 1, l.shard.ReplayMarker(b.BaseOffset(), m)
 	}
-	payload := b.Payload()
-	if c := b.Codec(); c != protocol.None {
-		var err error
-		if payload, err = protocol.Decompress(nil, c, payload, maxDecompressed); err != nil {
-			return 0, err
-		}
-	}
 	var n int64
-	r := protocol.NewRecordReader(payload, b.Count())
-	for {
-		rec, ok := r.Skim()
-		if !ok {
-			return n, r.Err()
-		}
+	r := b.Records(maxDecompressed)
+	for rec := range r.WithoutHeaders {
 		offset := b.BaseOffset() + int64(rec.OffsetDelta)
 		if offset < l.next {
 			continue
@@ -154,6 +143,7 @@ func (l *loop[S]) replayBatch(b protocol.Batch) (int64, error) {
 		}
 		n++
 	}
+	return n, r.Err()
 }
 
 // maxDecompressed bounds a coordinator's batch in memory: above the largest

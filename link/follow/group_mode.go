@@ -96,14 +96,8 @@ func groupsIn(batches []byte) (groups []string, err error) {
 		if b.IsControl() || b.Count() == 0 {
 			continue
 		}
-		payload := b.Payload()
-		if b.Codec() != protocol.None {
-			if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxLateBatchBytes); err != nil {
-				return nil, err
-			}
-		}
-		r := protocol.NewRecordReader(payload, b.Count())
-		for record, ok := r.Skim(); ok; record, ok = r.Skim() {
+		r := b.Records(maxLateBatchBytes)
+		for record := range r.WithoutHeaders {
 			if id, isCommit := committer(record.Key); isCommit && !strings.HasPrefix(id, metadata.TrialPrefix) {
 				groups = append(groups, id)
 				break // one of each batch bounds the memory

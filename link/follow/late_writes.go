@@ -214,19 +214,13 @@ func (p *partitionSearch) visit(ctx context.Context, b protocol.Batch, aborted, 
 	return nil
 }
 
-func (s *search) take(topic string, id metadata.PartitionID, b protocol.Batch) (err error) {
-	payload := b.Payload()
+func (s *search) take(topic string, id metadata.PartitionID, b protocol.Batch) error {
 	if !b.ValidCRC() {
 		return fmt.Errorf("the batch at offset %d is corrupt", b.BaseOffset())
 	}
-	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxLateBatchBytes); err != nil {
-			return err
-		}
-	}
 	batch := lateBatch{topic: topic, id: id, next: cutoverOffsetAfter(id, b), params: protocol.BatchParams{BaseOffset: b.BaseOffset(), BaseTimestamp: b.BaseTimestamp(), Codec: b.Codec()}}
-	r := protocol.NewRecordReader(payload, b.Count())
-	for record, ok := r.Next(); ok; record, ok = r.Next() {
+	r := b.Records(maxLateBatchBytes)
+	for record := range r.All {
 		if b.LogAppendTime() {
 			record.TimestampDelta = b.MaxTimestamp() - b.BaseTimestamp()
 		}
@@ -236,7 +230,7 @@ func (s *search) take(topic string, id metadata.PartitionID, b protocol.Batch) (
 	if r.Err() != nil {
 		return r.Err()
 	}
-	s.batches, s.records, s.bytes = append(s.batches, batch), s.records+len(batch.records), s.bytes+len(payload)
+	s.batches, s.records, s.bytes = append(s.batches, batch), s.records+len(batch.records), s.bytes+r.Size()
 	return nil
 }
 

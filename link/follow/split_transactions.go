@@ -199,7 +199,7 @@ func (p *partitionSearch) readFirstPart(ctx context.Context, at int64, next prot
 			return search{}, false, err
 		}
 		began := at
-		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(got.Bytes) {
 			switch at = b.LastOffset() + 1; {
 			case b.BaseOffset() >= next.BaseOffset() || b.ProducerID() != next.ProducerID() || b.Count() == 0:
 			case b.BaseOffset() >= p.split.Cutover || b.IsControl():

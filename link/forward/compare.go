@@ -49,11 +49,7 @@ func sameIf(equal bool) comparison {
 
 // compareRecords is for two batches with the same number of records.
 func compareRecords(sent, stored protocol.Batch) comparison {
-	sentRecords, sentErr := openRecords(sent)
-	storedRecords, storedErr := openRecords(stored)
-	if sentErr != nil || storedErr != nil {
-		return inconclusive
-	}
+	sentRecords, storedRecords := sent.Records(maxDecompressedBytes), stored.Records(maxDecompressedBytes)
 	for range sent.Count() {
 		a, hasSent := sentRecords.Next()
 		b, hasStored := storedRecords.Next()
@@ -66,14 +62,6 @@ func compareRecords(sent, stored protocol.Batch) comparison {
 		}
 	}
 	return sameBatch
-}
-
-func openRecords(b protocol.Batch) (_ protocol.RecordReader, err error) {
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		payload, err = protocol.Decompress(nil, b.Codec(), payload, maxDecompressedBytes)
-	}
-	return protocol.NewRecordReader(payload, b.Count()), err
 }
 
 // sameBytes tells null from empty, because only a null value is a tombstone.

@@ -106,7 +106,7 @@ func (l *lastBatches) readChunk(ctx context.Context, chain object.Chain) (more b
 
 // producerBatches copies the markers of a chunk, and the headers of the other batches that have a producer id.
 func producerBatches(chunk []byte) (batches []protocol.Batch) {
-	for b, rest, err := protocol.NextBatch(chunk); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(chunk) {
 		if !b.IsControl() {
 			b = b[:protocol.BatchHeaderLen]
 		}

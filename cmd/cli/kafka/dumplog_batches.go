@@ -107,7 +107,7 @@ func (d *dumper) printRecords(f *segmentFile, header protocol.Batch, position in
 		return err
 	}
 	reader := protocol.NewRecordReader(payload, header.Count())
-	for r, ok := reader.Next(); ok; r, ok = reader.Next() {
+	for r := range reader.All {
 		offset := header.BaseOffset() + int64(r.OffsetDelta)
 		if offset != *previous+1 { // no damage: compaction leaves gaps
 			d.note("Non-consecutive offsets in ", f, "  %d is followed by %d", *previous, offset)

@@ -353,13 +353,9 @@ func loggedHistory(p *replication.Partition, latest txn.History) (txn.History, e
 		if b.IsControl() {
 			return
 		}
-		payload, err := slices.Clone(b.Payload()), error(nil)
-		if b.Codec() != protocol.None {
-			payload, err = protocol.Decompress(nil, b.Codec(), b.Payload(), evidenceBytes)
-		}
-		records := protocol.NewRecordReader(payload, b.Count())
-		for record, ok := records.Skim(); ok && err == nil; record, ok = records.Skim() {
-			piece = append(piece, value{b.BaseOffset() + int64(record.OffsetDelta), b.LeaderEpoch(), record.Value})
+		records := b.Records(evidenceBytes)
+		for record := range records.WithoutHeaders {
+			piece = append(piece, value{b.BaseOffset() + int64(record.OffsetDelta), b.LeaderEpoch(), slices.Clone(record.Value)})
 		}
 	}, func() bool {
 		values, piece = append(piece, values...), nil

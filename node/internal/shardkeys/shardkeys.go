@@ -68,18 +68,12 @@ func eachRecordKey(l *storage.Log, from, end int64, note func(key []byte)) (next
 	return next, nil
 }
 
-func noteKeys(b protocol.Batch, note func(key []byte)) (err error) {
+func noteKeys(b protocol.Batch, note func(key []byte)) error {
 	if b.IsControl() {
 		return nil
 	}
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, keysInflatedBytes); err != nil {
-			return err
-		}
-	}
-	r := protocol.NewRecordReader(payload, b.Count())
-	for record, ok := r.Skim(); ok; record, ok = r.Skim() {
+	r := b.Records(keysInflatedBytes)
+	for record := range r.WithoutHeaders {
 		note(record.Key)
 	}
 	return r.Err()

@@ -78,7 +78,7 @@ func splitBatch(data []byte, atEOF bool) (advance int, batch []byte, err error) 
 	return len(batch), batch, err
 }
 
-func (r *Replay) applyBatch(b protocol.Batch) (err error) {
+func (r *Replay) applyBatch(b protocol.Batch) error {
 	switch {
 	case !b.ValidCRC():
 		return errors.New("its checksum is wrong")
@@ -87,18 +87,12 @@ func (r *Replay) applyBatch(b protocol.Batch) (err error) {
 	case b.IsControl():
 		return r.applyMarker(b)
 	}
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, maxBatchBytes); err != nil {
-			return err
-		}
-	}
 	var producer *protocol.Producer
 	if b.IsTransactional() {
 		producer = &protocol.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 	}
-	reader := protocol.NewRecordReader(payload, b.Count())
-	for record, ok := reader.Next(); ok; record, ok = reader.Next() {
+	reader := b.Records(maxBatchBytes)
+	for record := range reader.All {
 		if len(record.Key) < typeBytes {
 			return errors.New("a key has no record type")
 		}

@@ -106,13 +106,11 @@ func (c *copies) unpack() error {
 	if b.IsControl() {
 		return nil
 	}
-	payload := b.Payload()
-	if b.Codec() != protocol.None {
-		if payload, err = protocol.Decompress(nil, b.Codec(), payload, c.maxDecompressed); err != nil {
-			return fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
-		}
+	records := b.Records(c.maxDecompressed)
+	if err := records.Err(); err != nil {
+		return fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
 	}
-	c.records, c.base, c.content.codec = protocol.NewRecordReader(payload, b.Count()), b.BaseOffset(), b.Codec()
+	c.records, c.base, c.content.codec = records, b.BaseOffset(), b.Codec()
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // importedMetadataFile lies beside the metadata directory, from the import of another cluster until this cluster has taken
@@ -56,15 +57,7 @@ func Bequeath(v *config.Values, clusterID string, state *kraft.State) error {
 	if err := filemode.MakeLogDir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.PrivateFile)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(name+".new", name)
+	return vfs.ReplacePrivate(name, ".new", data)
 }
 
 // CanInherit returns the reason why the metadata of an Apache Kafka cluster cannot be imported, or nil if it

@@ -1,11 +1,10 @@
 package main
 
 import (
-	"errors"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -118,17 +117,7 @@ func saveBackup(s backup.Snapshot, path string) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-")
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(s.Write(f), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return vfs.OS{}.SyncDir(filepath.Dir(path))
+	return vfs.ReplacePrivateWith(path, ".new-"+rand.Text(), s.Write)
 }
 
 func newMetadataRestore() *cobra.Command {

@@ -12,14 +12,30 @@ import (
 	"testing"
 )
 
-// writtenOnce are the signs of plumbing that internal/text owns.
-var writtenOnce = []struct {
+// plumbing is a mechanism that one package owns.
+type plumbing struct {
 	// sign matches a qualified name, or the value of a literal as strconv.QuoteToASCII writes it.
 	sign *regexp.Regexp
 	use  string
 	// except are files that have a reason.
 	except []string
-}{
+}
+
+// writtenOnce is the plumbing by its owner.
+var writtenOnce = map[string][]plumbing{"internal/text": textPlumbing, "storage/vfs": filePlumbing}
+
+var filePlumbing = []plumbing{{
+	regexp.MustCompile(`^os\.(CreateTemp|Rename)$`),
+	"vfs.ReplacePrivate",
+	[]string{
+		"cmd/gregor/image_inputs.go",                                  // sets a file aside
+		"cmd/internal/export/clone.go", "cmd/internal/export/logs.go", // move directories, and the copy of a segment
+		"metadata/etcd/etcd.go", "metadata/etcdembed/restore.go", // move directories
+		"metadata/etcdembed/read.go", // reads a temporary copy
+	},
+}}
+
+var textPlumbing = []plumbing{
 	{
 		regexp.MustCompile(`\\ufeff|^"\\xff\\xfe"$|^"\\xfe\\xff"$|^unicode\.(BOMOverride|UTF16|UTF8BOM)$|^charmap\.`),
 		"textfile.Read, textfile.Secret, text.NewReader or text.TrimMark",
@@ -40,10 +56,10 @@ var writtenOnce = []struct {
 	},
 }
 
-func TestTextPlumbingIsWrittenOnce(t *testing.T) {
+func TestPlumbingIsWrittenOnce(t *testing.T) {
 	linked := strings.Fields(string(goOutput(t, "list", "-deps", "./cmd/gregor", "./brokertest")))
 	for _, p := range listPackages(t) {
-		if !slices.Contains(linked, p.ImportPath) || p.rel() == "internal/text" {
+		if !slices.Contains(linked, p.ImportPath) {
 			continue
 		}
 		for _, name := range p.GoFiles {
@@ -71,9 +87,11 @@ func secondCopies(path string, code ast.Node) (problems []string) {
 				found = x.Name + "." + n.Sel.Name
 			}
 		}
-		for _, rule := range writtenOnce {
-			if found != "" && rule.sign.MatchString(found) && !slices.Contains(rule.except, path) {
-				problems = append(problems, path+": "+found+" repeats what internal/text owns: use "+rule.use)
+		for owner, rules := range writtenOnce {
+			for _, rule := range rules {
+				if found != "" && rule.sign.MatchString(found) && !under(path, owner) && !slices.Contains(rule.except, path) {
+					problems = append(problems, path+": "+found+" repeats what "+owner+" owns: use "+rule.use)
+				}
 			}
 		}
 		return true
@@ -86,6 +104,7 @@ func TestSecondCopiesAreFound(t *testing.T) {
 		`strings.TrimPrefix(s, "\ufeff")`: "text.TrimMark", `[]byte("\xef\xbb\xbf")`: "text.TrimMark", `r == '\uFEFF'`: "text.TrimMark",
 		`[]string{"B", "GB"}`: "text.Size", `f("%s and %d more")`: "text.List", `f("%d %ss")`: "text.Count",
 		`unicode.IsGraphic(r)`: "text.OneLine", `html.UnescapeString(s)`: "text.Paragraphs", `time.ParseDuration(s)`: "text.ParseDuration",
+		`os.Rename(a+".new", a)`: "vfs.ReplacePrivate", `os.CreateTemp(dir, "")`: "storage/vfs",
 		`f("larger than 4 MiB", "%d more records")`: "",
 	} {
 		code, err := parser.ParseExpr(expression)

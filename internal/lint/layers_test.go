@@ -128,6 +128,7 @@ var layers = map[string]layer{
 		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
+	"cmd/cli/internal/clusters": {ours: []string{"cmd/cli/internal/jsonfile", "storage/vfs"}},
 	"cmd/cli/internal/schemas": {
 		ours:  []string{"admin/recordjson", "auth", "broker/secure", "cmd/cli", "cmd/cli/internal/jsonfile", "schema/registry", "schema/avro", "schema/decode", "schema/jsonschema", "schema/protobuf"},
 		third: []string{sr, protocompile},

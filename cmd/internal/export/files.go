@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
-	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -52,24 +51,7 @@ func isInside(path, dir string) bool { return transfer.Inside(realPath(path), re
 const tmpSuffix = ".tmp"
 
 // writePrivate replaces a file atomically and durably. Only its owner can read the file.
-func writePrivate(name string, data []byte) error {
-	if err := os.RemoveAll(name + tmpSuffix); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(name+tmpSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.PrivateFile)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // it exists only after an error
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), name); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(filepath.Dir(name))
-}
+func writePrivate(name string, data []byte) error { return vfs.ReplacePrivate(name, tmpSuffix, data) }
 
 // removeExcept removes the entries of a directory.
 func removeExcept(dir string, keep func(name string) bool) error {

@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/retry"
@@ -82,20 +80,8 @@ func WriteFirst(dir string, users []auth.ScramUser) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, FirstFile)
 	// Who reads a credential can try passwords, so only this user may.
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.PrivateFile)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(dir)
+	return vfs.ReplacePrivate(filepath.Join(dir, FirstFile), ".new", data)
 }
 
 // TakeFirst gives the cluster the users of the file, those that it never had. One

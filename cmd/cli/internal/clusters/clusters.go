@@ -3,6 +3,7 @@ package clusters
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli/internal/jsonfile"
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/internal/textfile"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const (
@@ -124,14 +126,5 @@ func replace(path string, text []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), filemode.PrivateDir); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(filepath.Dir(path), ".clusters-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(temp.Name())
-	_, err = temp.Write(text)
-	if err := errors.Join(err, temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp.Name(), path)
+	return vfs.ReplacePrivate(path, ".new-"+rand.Text(), text)
 }

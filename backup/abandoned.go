@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
 )
@@ -41,7 +42,7 @@ func (t *term) adoptAbandoned(ctx context.Context, img *metadata.Image, listed [
 		}
 		below = min(last.image.Backup().OwnFrom, numberOf(last.Name))
 	}
-	return inParallel(ctx, txns, func(ctx context.Context, txn metadata.Txn) error {
+	return overlap.UntilError(ctx, readers, txns, func(ctx context.Context, txn metadata.Txn) error {
 		_, err := retry.Commit(ctx, t.o.Metadata, txn) // a key that exists by now stays as it is
 		return err
 	})

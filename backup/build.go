@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/protocol"
@@ -144,7 +145,7 @@ func (r *Restorer) end(b *build) error {
 // resume lets the builds continue with what an earlier start has downloaded. A build with missing offsets always begins again, because it
 // needs the footers before those offsets.
 func (r *Restorer) resume(ctx context.Context, builds map[*reading]*build) error {
-	err := inParallel(ctx, slices.Collect(maps.Values(builds)), func(_ context.Context, b *build) error {
+	err := overlap.UntilError(ctx, readers, slices.Collect(maps.Values(builds)), func(_ context.Context, b *build) error {
 		if len(b.missing) > 0 {
 			return nil
 		}

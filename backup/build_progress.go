@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 
@@ -60,7 +61,7 @@ func afterObjects(readings []*reading) (copies []*reading) {
 // be read counts whole.
 func (p *Point) downloadBytes(ctx context.Context, bucket *retryingStore, bundles []Bundle, wanted func(Bundle, run) bool) int64 {
 	var sum atomic.Int64
-	_ = inParallel(ctx, bundles, func(ctx context.Context, b Bundle) error { // it fails only when the estimate is no longer needed
+	_ = overlap.UntilError(ctx, readers, bundles, func(ctx context.Context, b Bundle) error { // it fails only when the estimate is no longer needed
 		if l := selectRuns(ctx, bucket.Store, p.image.ClusterID, b, wanted); l.err == nil {
 			sum.Add(b.indexBytes() + l.downloadBytes())
 		} else {

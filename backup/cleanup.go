@@ -207,7 +207,7 @@ type deletion struct {
 // flush deletes the objects that wait. It fails if the cluster may no longer delete, or if the whole bucket fails.
 func (d *deletion) flush(ctx context.Context) error {
 	defer func() { d.waiting = d.waiting[:0] }()
-	return inParallel(ctx, d.waiting, func(ctx context.Context, name string) error {
+	return overlap.UntilError(ctx, readers, d.waiting, func(ctx context.Context, name string) error {
 		if now := d.o.Cluster.Image(); !mayDelete(now) || now.Backup().OwnFrom != d.began.Backup().OwnFrom {
 			return errMayNotDelete
 		}
@@ -249,7 +249,7 @@ func (t *term) waitsForUndelete(ctx context.Context, below int64) (bool, error) 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var waits atomic.Bool
-	err := inParallel(ctx, t.o.Cluster.Image().Brokers(), func(ctx context.Context, b *metadata.Broker) error {
+	err := overlap.UntilError(ctx, readers, t.o.Cluster.Image().Brokers(), func(ctx context.Context, b *metadata.Broker) error {
 		if b.Fenced {
 			return nil
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -72,7 +73,7 @@ func usableDirs(logs *storage.Manager, avoided func(dir string) bool) (dirs []*p
 func (p *Point) addBundledBytes(ctx context.Context, store remote.Store, readings []*reading, sizes map[metadata.PartitionID]int64) error {
 	byID := readingsByID(readings)
 	var mu sync.Mutex
-	return inParallel(ctx, p.bundlesOf(readings), func(ctx context.Context, b Bundle) error {
+	return overlap.UntilError(ctx, readers, p.bundlesOf(readings), func(ctx context.Context, b Bundle) error {
 		runs, err := loadIndex(ctx, store, p.image.ClusterID, b)
 		if err != nil && !isDamage(err) {
 			return err

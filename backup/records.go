@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
@@ -74,7 +72,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, budget read
 		return done(r)
 	}
 	ranges, footers := budget.ranges(), overlap.NewBudget(footersAhead)
-	err := inParallel(ctx, all, func(ctx context.Context, r *reading) error {
+	err := overlap.UntilError(ctx, readers, all, func(ctx context.Context, r *reading) error {
 		if err := r.note(r.readObjects(ctx, store, ranges, footers, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
 		}
@@ -87,7 +85,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, budget read
 	if err != nil {
 		return err
 	}
-	return inParallel(ctx, bundled, func(_ context.Context, r *reading) error { return finish(r) })
+	return overlap.UntilError(ctx, readers, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
 func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges rangeLimits, footers *overlap.Budget, cluster string) error {
@@ -231,23 +229,4 @@ func (r *reading) takeRun(run loadedRun) (err error) {
 // lacks notes that no bundle has the offsets from the position up to an offset, if there are any. It says whether the reading goes on.
 func (r *reading) lacks(upTo int64) bool {
 	return r.lose(lostRange{from: r.position, to: upTo, why: r.suspect, inBundles: true})
-}
-
-// inParallel calls work for each item, for several at a time. It stops at the first error.
-func inParallel[T any](ctx context.Context, items []T, work func(context.Context, T) error) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(readers, len(items)) {
-		workers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(items)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				if err := work(ctx, items[i]); err != nil {
-					stop(err)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return context.Cause(ctx)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -40,7 +41,7 @@ func (s *Service) repair(ctx context.Context, name string) error {
 	if !s.allUpgraded(ctx) {
 		return errors.New("a broker runs version 0.4, which would ignore the request: upgrade all brokers first, and raise the topic's local retention meanwhile")
 	}
-	return inParallel(ctx, ids, func(ctx context.Context, id metadata.PartitionID) error {
+	return overlap.UntilError(ctx, readers, ids, func(ctx context.Context, id metadata.PartitionID) error {
 		return s.changeKey(ctx, id, func(_ *metadata.Image, key metadata.Tier) (metadata.Tier, bool) {
 			key.Damaged, key.ReadBack = true, true
 			return key, key.Tiered && key.Start < key.End

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/protocol"
@@ -61,7 +62,7 @@ func (r *Restorer) CompareWithPoint(ctx context.Context, reports []metadata.Repo
 	for i := range reports {
 		each = append(each, &reports[i])
 	}
-	return inParallel(ctx, each, func(ctx context.Context, report *metadata.ReportedLog) error {
+	return overlap.UntilError(ctx, readers, each, func(ctx context.Context, report *metadata.ReportedLog) error {
 		c, found := r.ranges[report.PartitionID]
 		l := r.o.Logs.Log(storage.TopicPartition{Topic: report.Name, Partition: report.Partition})
 		if report.LaterTopic = l != nil && r.isOfLaterTopic(l); !found || l == nil {
@@ -178,7 +179,7 @@ func (r *Restorer) SkipOffsets(ctx context.Context, ours func(topic string) bool
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return err
 	}
-	return inParallel(ctx, r.o.Logs.Logs(), func(_ context.Context, l *storage.Log) error {
+	return overlap.UntilError(ctx, readers, r.o.Logs.Logs(), func(_ context.Context, l *storage.Log) error {
 		if s, found := survivorSkips[idOf(l)]; found {
 			if epoch := l.LatestEpoch(); epoch != s.After.Epoch && epoch != s.Epoch {
 				return nil // a log of the same length may have other records

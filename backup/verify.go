@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/replication/tier"
@@ -37,7 +38,7 @@ func (t *term) verifyKeys(ctx context.Context) error {
 		bucketErr = cmp.Or(t.o.Verify(ctx), outdated) // a file system that is not mounted lacks all objects
 	}
 	var damaged atomic.Int64
-	err := inParallel(ctx, losses, func(ctx context.Context, l loss) error {
+	err := overlap.UntilError(ctx, readers, losses, func(ctx context.Context, l loss) error {
 		partition := fmt.Sprint(img.TopicByID(l.id.Topic).Name, "-", l.id.Partition)
 		switch {
 		case l.why == nil: // the objects are back, and the leader has the replicas delete their copies
@@ -82,7 +83,7 @@ func findLosses(ctx context.Context, store remote.Store, img *metadata.Image, ch
 	}
 	var mu sync.Mutex
 	var noBucket error
-	err := inParallel(ctx, keys, func(ctx context.Context, l loss) error {
+	err := overlap.UntilError(ctx, readers, keys, func(ctx context.Context, l loss) error {
 		l.why = findObjects(ctx, object.Chain{Store: store, Folder: object.Folder(img.ClusterID, l.key.Folder, l.id.Partition), Key: l.key, Gaps: img.Gaps(l.id)})
 		if l.why != nil && !isDamage(l.why) && !errors.Is(l.why, remote.ErrNoBucket) && checkBucket(ctx) != nil {
 			return l.why

@@ -5,11 +5,11 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gregor-broker/gregor/admin/grouplag"
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 // waiting is how long the first unread record has waited.
@@ -89,19 +89,12 @@ func (v *visit) linesOf(d described, committed map[partition]place) []*groupLine
 // addLags completes the rows of a list with their members and their lag in one topic, or with an empty name in all topics.
 func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]place, topic string) {
 	const atOnce = 16
-	turns := make(chan struct{}, atOnce)
-	var describing sync.WaitGroup
 	descriptions := make([]described, len(rows))
-	for i, g := range rows {
+	overlap.Limited(atOnce, rows, func(i int, g groupRow) {
 		if describe := describers[g.Kind]; describe != nil && g.Active() {
-			turns <- struct{}{}
-			describing.Go(func() {
-				descriptions[i], _ = describe(v, &g) // the request for the offsets has reported a coordinator that fails
-				<-turns
-			})
+			descriptions[i], _ = describe(v, &g) // the request for the offsets has reported a coordinator that fails
 		}
-	}
-	describing.Wait()
+	})
 	for i, d := range descriptions {
 		rows[i].MemberCount = len(d.Members)
 		rows[i].lines = slices.DeleteFunc(v.linesOf(d, committed[rows[i].Name]), func(l *groupLine) bool { return topic != "" && l.Topic != topic })

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -216,23 +217,11 @@ func (s *scan) streamError() (err error) {
 
 // fill reads the next window of streams whose buffers are empty.
 func (s *scan) fill(empty []*stream) error {
-	limit := make(chan struct{}, readers)
-	var wg sync.WaitGroup
-	for _, t := range empty {
-		if t.done(s.back) {
-			continue
-		}
-		if len(empty) == 1 {
-			s.read(t)
-			break
-		}
-		limit <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-limit }()
-			s.read(t)
-		})
+	if len(empty) == 1 {
+		s.read(empty[0])
+	} else {
+		overlap.Limited(readers, empty, func(_ int, t *stream) { s.read(t) })
 	}
-	wg.Wait()
 	for _, t := range empty {
 		if errors.Is(t.err, errHeld) {
 			return t.err

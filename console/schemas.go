@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -129,16 +129,9 @@ var schemaKeys = []sortKey[*schemaVersion]{
 }
 
 func (v *visit) addNewestVersions(rows []*schemaVersion) {
-	limit := make(chan struct{}, readers)
-	var wg sync.WaitGroup
-	for i, row := range rows {
-		limit <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-limit }()
-			rows[i], _ = v.schemaVersion(row.Subject, "") // Only the name is left of one that was deleted just now.
-		})
-	}
-	wg.Wait()
+	overlap.Limited(readers, rows, func(i int, row *schemaVersion) {
+		rows[i], _ = v.schemaVersion(row.Subject, "") // Only the name is left of one that was deleted just now.
+	})
 }
 
 type schemaBody struct {

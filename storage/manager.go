@@ -2,10 +2,10 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"path"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -345,28 +346,9 @@ func (m *Manager) passOver(l *Log) {
 	l.dir.logs--
 }
 
-// parallel calls f for every log on n goroutines and returns the first error.
+// parallel calls f for up to n logs at a time. It stops at the first error, and returns it.
 func parallel(n int, logs []*Log, f func(*Log) error) error {
-	var next atomic.Int64
-	var once sync.Once
-	var first error
-	var wg sync.WaitGroup
-	for range min(n, len(logs)) {
-		wg.Go(func() {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= len(logs) {
-					return
-				}
-				if err := f(logs[i]); err != nil {
-					once.Do(func() { first = err })
-					next.Store(math.MaxInt32)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return first
+	return overlap.UntilError(context.Background(), n, logs, func(_ context.Context, l *Log) error { return f(l) })
 }
 
 // SetBrokerEpoch says which epoch the clean-shutdown marker shall carry.

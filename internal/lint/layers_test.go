@@ -208,7 +208,7 @@ var layers = map[string]layer{
 	"internal/keptport":      {},
 	"internal/defaultport":   {},
 	"internal/neterr":        {third: []string{xsys}},
-	"internal/overlap":       {},
+	"internal/overlap":       {third: []string{xsync}},
 	"internal/background":    {},
 	"internal/diskwatch":     {},
 	"internal/backoff":       {},
@@ -312,7 +312,7 @@ var layers = map[string]layer{
 	},
 	"link/forward": {
 		ours:  []string{"broker/handler", "link/source", "metadata", "protocol", "replication", "storage"},
-		third: []string{kerr, "golang.org/x/sync"},
+		third: []string{kerr, xsync},
 	},
 	"link/followhttp": {
 		ours:  []string{"auth", "broker/webaccess", "metadata", "link/follow", "broker/adminhttp", "metadata/service", "replication"},
@@ -352,6 +352,7 @@ const (
 	kbin       = "github.com/twmb/franz-go/pkg/kbin"
 	klauspost  = "github.com/klauspost/compress"
 	lz4        = "github.com/pierrec/lz4/v4"
+	xsync      = "golang.org/x/sync"
 	xsys       = "golang.org/x/sys"
 	xnet       = "golang.org/x/net"
 	zerolog    = "github.com/rs/zerolog"

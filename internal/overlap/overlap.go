@@ -1,5 +1,5 @@
-// Package overlap runs calls that wait for a disk or a bucket at the same time, so that the caller waits about
-// once instead of once for each call.
+// Package overlap runs calls that wait for a disk, a bucket or a broker at the same time, so that the caller waits
+// about once instead of once for each call.
 package overlap
 
 import (

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 // plan is where groups go on from.
@@ -104,24 +104,18 @@ var errNotAttempted = outcome.Refusal(errors.New("The command stopped before it 
 func (p plan) commit(ctx context.Context, admin *cli.Admin) map[string]error {
 	const inFlight = 16
 	ids := slices.Sorted(maps.Keys(p))
-	errs, turns := make([]error, len(ids)), make(chan struct{}, inFlight)
-	var committing sync.WaitGroup
+	errs := make([]error, len(ids))
 	var timedOut atomic.Bool
-	for i, id := range ids {
+	overlap.Limited(inFlight, ids, func(i int, id string) {
 		if len(p[id]) == 0 {
-			continue
+			return
 		}
-		turns <- struct{}{}
-		committing.Go(func() {
-			defer func() { <-turns }()
-			if timedOut.Load() || ctx.Err() != nil {
-				errs[i] = errNotAttempted
-			} else if errs[i] = reset.Commit(ctx, admin, id, p[id]); errors.Is(errs[i], context.DeadlineExceeded) {
-				timedOut.Store(true)
-			}
-		})
-	}
-	committing.Wait()
+		if timedOut.Load() || ctx.Err() != nil {
+			errs[i] = errNotAttempted
+		} else if errs[i] = reset.Commit(ctx, admin, id, p[id]); errors.Is(errs[i], context.DeadlineExceeded) {
+			timedOut.Store(true)
+		}
+	})
 	failed := map[string]error{}
 	for i, err := range errs {
 		if err != nil {

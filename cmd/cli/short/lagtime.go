@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 // behind is LagSeconds for a table.
@@ -42,9 +42,6 @@ func addLagSeconds(ctx context.Context, admin *cli.Admin, rows []lagRow, warning
 		return
 	}
 	topics, err := admin.ListTopicsWithInternal(ctx, unread.Topics()...)
-	const readers = 8
-	errs, turns := make([]error, len(rows)), make(chan struct{}, readers)
-	var reading sync.WaitGroup
 	// Groups that are at the same offset share one read, which is made for the first of their rows.
 	type position struct {
 		topic     string
@@ -53,21 +50,22 @@ func addLagSeconds(ctx context.Context, admin *cli.Admin, rows []lagRow, warning
 	}
 	positionOf := func(r lagRow) position { return position{r.Topic, r.Partition, r.End - r.Lag} }
 	first := map[position]int{}
+	var toRead []int
 	for i, r := range rows {
 		if _, asked := first[positionOf(r)]; asked || r.Lag == 0 || err != nil {
 			continue
 		}
 		first[positionOf(r)] = i
-		turns <- struct{}{}
-		reading.Go(func() {
-			rows[i].LagSeconds, errs[i] = lagSeconds(ctx, admin, topics[r.Topic], r)
-			if errors.Is(errs[i], context.DeadlineExceeded) {
-				cancel(errs[i]) // Otherwise a leader that hangs would cost a timeout for each row.
-			}
-			<-turns
-		})
+		toRead = append(toRead, i)
 	}
-	reading.Wait()
+	const readers = 8
+	errs := make([]error, len(rows))
+	overlap.Limited(readers, toRead, func(_, i int) {
+		rows[i].LagSeconds, errs[i] = lagSeconds(ctx, admin, topics[rows[i].Topic], rows[i])
+		if errors.Is(errs[i], context.DeadlineExceeded) {
+			cancel(errs[i]) // Otherwise a leader that hangs would cost a timeout for each row.
+		}
+	})
 	for i, r := range rows {
 		if j, ok := first[positionOf(r)]; ok && r.Lag > 0 {
 			rows[i].LagSeconds = rows[j].LagSeconds

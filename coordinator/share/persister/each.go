@@ -1,6 +1,6 @@
 package persister
 
-import "sync"
+import "github.com/gregor-broker/gregor/internal/overlap"
 
 // statesAtOnce is how many states of share partitions are asked for at the same time.
 const statesAtOnce = 16
@@ -9,15 +9,6 @@ const statesAtOnce = 16
 // for each.
 func Each[State any](states []State, do func(State) error) []error {
 	errs := make([]error, len(states))
-	turns := make(chan struct{}, statesAtOnce)
-	var all sync.WaitGroup
-	for i, s := range states {
-		turns <- struct{}{}
-		all.Go(func() {
-			defer func() { <-turns }()
-			errs[i] = do(s)
-		})
-	}
-	all.Wait()
+	overlap.Limited(statesAtOnce, states, func(i int, s State) { errs[i] = do(s) })
 	return errs
 }

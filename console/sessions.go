@@ -2,7 +2,6 @@ package console
 
 import (
 	"crypto/rand"
-	"encoding/base64"
 	"net"
 	"net/http"
 	"sync"
@@ -40,12 +39,6 @@ func newSessions(now func() time.Time) *sessions {
 	return &sessions{known: map[string]login{}, links: map[string]time.Time{}, now: now}
 }
 
-func newSecret() string {
-	b := make([]byte, 32)
-	_, _ = rand.Read(b) // never fails
-	return base64.RawURLEncoding.EncodeToString(b)
-}
-
 // cookieName differs from broker to broker on one machine: browsers send cookies to all ports.
 func cookieName(r *http.Request) string {
 	if _, port, err := net.SplitHostPort(r.Host); err == nil && isNumber(port) {
@@ -77,7 +70,7 @@ func (s *sessions) find(r *http.Request) (login, bool) {
 // begin ends the browser's previous session, which nobody could end once its cookie is replaced.
 func (s *sessions) begin(w http.ResponseWriter, r *http.Request, l login, now time.Time) {
 	s.forget(r)
-	secret := newSecret()
+	secret := rand.Text()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest := ""
@@ -126,7 +119,7 @@ func (s *sessions) newLink(now time.Time) string {
 			delete(s.links, key)
 		}
 	}
-	secret := newSecret()
+	secret := rand.Text()
 	s.links[secret] = now.Add(linkTime)
 	return secret
 }

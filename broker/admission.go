@@ -93,7 +93,7 @@ func (a *admission) paceOf(name string, limit int, now time.Time) time.Duration 
 		r = &fresh
 		a.rates[name] = r
 	}
-	r.record(now, 1)
+	r.Record(now, 1)
 	return min(r.throttle(now, float64(limit)), a.window)
 }
 

@@ -5,55 +5,26 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/ratewindow"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
 // rate measures what happened per second, over a sliding row of windows as
 // Kafka does: of a client that was quiet before, what it does now counts as if
 // spread over all windows but one, so that bursts within a quota are free.
-// The zero value needs a row and a size.
-type rate struct {
-	windows []rateWindow
-	size    time.Duration
-	cur     int
-}
+type rate struct{ ratewindow.Window }
 
-// rateWindow begins with the first value in it; the zero time: never.
-type rateWindow struct {
-	start time.Time
-	sum   float64
-}
-
-func newRate(windows int, size time.Duration) rate {
-	return rate{windows: make([]rateWindow, max(windows, 1)), size: size}
-}
-
-// record adds a value.
-func (r *rate) record(now time.Time, value float64) {
-	w := &r.windows[r.cur]
-	if w.start.IsZero() || now.Sub(w.start) >= r.size {
-		r.cur = (r.cur + 1) % len(r.windows)
-		w = &r.windows[r.cur]
-		*w = rateWindow{start: now}
-	}
-	w.sum += value
-}
+func newRate(windows int, size time.Duration) rate { return rate{ratewindow.New(windows, size)} }
 
 // measure returns the sum per second and the time that it is taken over.
 func (r *rate) measure(now time.Time) (perSecond float64, span time.Duration) {
-	var sum float64
-	full := time.Duration(len(r.windows)) * r.size
-	for _, w := range r.windows {
-		if age := now.Sub(w.start); !w.start.IsZero() && age < full {
-			sum += w.sum
-			span = max(span, age)
-		}
-	}
-	if missing := len(r.windows) - 1 - int(span/r.size); missing > 0 {
-		span += time.Duration(missing) * r.size
+	sum, span := r.Sum(now)
+	size := r.SampleTime()
+	if missing := r.Length() - size - span.Truncate(size); missing > 0 {
+		span += missing
 	}
 	if span <= 0 {
-		span = r.size
+		span = size
 	}
 	return sum / span.Seconds(), span
 }
@@ -219,7 +190,7 @@ func (b *bound) charge(q *quotas, now time.Time, value float64) time.Duration {
 	}
 	m := b.lock(q, now)
 	defer m.mu.Unlock()
-	m.rate.record(now, value)
+	m.rate.Record(now, value)
 	return m.rate.throttle(now, b.quota)
 }
 

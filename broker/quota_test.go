@@ -25,7 +25,7 @@ func TestRateComesDownToQuota(t *testing.T) {
 		r := newRate(11, time.Second)
 		now, sent := epoch, 0.0
 		for now.Sub(epoch) < 10*time.Minute {
-			r.record(now, size)
+			r.Record(now, size)
 			sent += size
 			wait := r.throttle(now, quota)
 			if most := seconds(size/quota + 11); wait > most {
@@ -49,11 +49,11 @@ func TestRateWindows(t *testing.T) {
 	r := newRate(11, time.Second)
 	// Ten seconds of quota are free for who was quiet; then it has to wait for
 	// what is above.
-	r.record(epoch, 10_000)
+	r.Record(epoch, 10_000)
 	if w := r.throttle(epoch, 1000); w != 0 {
 		t.Errorf("at the quota: %v", w)
 	}
-	r.record(epoch, 2000)
+	r.Record(epoch, 2000)
 	if w := r.throttle(epoch, 1000); w != 2*time.Second {
 		t.Errorf("2000 above 1000/s: %v, want 2s", w)
 	}

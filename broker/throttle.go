@@ -108,12 +108,12 @@ func (l *limits) Spend(n int) bool {
 	m := l.fetch.lock(l.q, now)
 	defer m.mu.Unlock()
 	free := m.rate.throttle(now, quota) == 0
-	m.rate.record(now, float64(n))
+	m.rate.Record(now, float64(n))
 	l.wait = m.rate.throttle(now, quota)
 	if l.wait < time.Millisecond || free && float64(n) > l.burst() {
 		return true
 	}
-	m.rate.record(now, -float64(n))
+	m.rate.Record(now, -float64(n))
 	return false
 }
 
@@ -180,10 +180,10 @@ func (s *Server) connectionDelay(addr netip.Addr) time.Duration {
 	now := s.o.Handler.Now()
 	m := s.quotas.meter(metadata.QuotaConnections, metadata.QuotaEntity{IP: metadata.QuotaName{Given: true, Name: addr.String()}}, now)
 	defer m.mu.Unlock()
-	m.rate.record(now, 1)
+	m.rate.Record(now, 1)
 	delay := m.rate.throttle(now, quota)
 	if delay > 0 {
-		m.rate.record(now, -1)
+		m.rate.Record(now, -1)
 	}
 	return min(delay, s.quotas.size)
 }

@@ -32,7 +32,7 @@ import (
 func (e *environment) maxCopyPause() time.Duration {
 	pause := 2 * time.Minute
 	if t := e.followerThrottle; t != nil {
-		pause += t.size * time.Duration(len(t.windows))
+		pause += t.recent.Length()
 	}
 	return pause
 }

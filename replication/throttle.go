@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/ratewindow"
 )
 
 // throttle bounds the bytes per second that the replication of some partitions
@@ -24,23 +26,14 @@ type throttle struct {
 	total atomic.Int64
 
 	mu sync.Mutex
-	// windows is a ring of replication.quota.window.num times size; cur is
-	// the newest.
-	windows []throttleWindow
-	size    time.Duration
-	cur     int
-}
-
-// throttleWindow begins with the first bytes in it; the zero time: never.
-type throttleWindow struct {
-	start time.Time
-	bytes int64
+	// recent has replication.quota.window.num samples.
+	recent ratewindow.Window
 }
 
 const unlimited = math.MaxInt64
 
 func newThrottle(windows int, size time.Duration, now func() time.Time) *throttle {
-	t := &throttle{now: now, windows: make([]throttleWindow, max(windows, 1)), size: size}
+	t := &throttle{now: now, recent: ratewindow.New(windows, size)}
 	t.limit.Store(unlimited)
 	return t
 }
@@ -51,13 +44,7 @@ func (t *throttle) record(bytes int) {
 	now := t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w := &t.windows[t.cur]
-	if w.start.IsZero() || now.Sub(w.start) >= t.size {
-		t.cur = (t.cur + 1) % len(t.windows)
-		w = &t.windows[t.cur]
-		*w = throttleWindow{start: now}
-	}
-	w.bytes += int64(bytes)
+	t.recent.Record(now, float64(bytes))
 }
 
 // exceeded reports whether what went through lately is more than the limit.
@@ -74,19 +61,13 @@ func (t *throttle) pause() time.Duration {
 	now := t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var bytes int64
-	span, kept := t.size, t.size*time.Duration(len(t.windows))
-	for _, w := range t.windows {
-		if age := now.Sub(w.start); !w.start.IsZero() && age < kept {
-			bytes += w.bytes
-			span = max(span, age)
-		}
-	}
-	if float64(bytes) <= float64(limit)*span.Seconds() {
+	bytes, oldest := t.recent.Sum(now)
+	span := max(oldest, t.recent.SampleTime())
+	if bytes <= float64(limit)*span.Seconds() {
 		return 0
 	}
 	// No byte is remembered for longer than all windows.
-	needed := min(float64(bytes)/float64(limit), kept.Seconds())
+	needed := min(bytes/float64(limit), t.recent.Length().Seconds())
 	return max(time.Duration(needed*float64(time.Second))-span, time.Millisecond)
 }
 

@@ -217,6 +217,7 @@ var layers = map[string]layer{
 	"admin/offsetreset":      {ours: []string{"admin/outcome"}, third: []string{kerr, kmsg}},
 	"admin/recordjson":       {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/histogram":     {},
+	"internal/ratewindow":    {},
 	"internal/pace":          {},
 	"internal/timeleft":      {},
 	"internal/topicrule":     {},

@@ -14,7 +14,7 @@
 //	parked requests    waiters.go; wakeups.go wakes a fetch once for all partitions of a request
 //	followers          fetch*.go copy from a leader over transport.go, and follower.go applies the responses;
 //	                   joining.go adds partitions during a long poll, and fetch_load.go fetchers under load;
-//	                   throttle*.go through_bucket.go
+//	                   fetcher_kinds.go has the settings of each kind; throttle*.go through_bucket.go
 //	ISRs, elections    insync.go proposes changes; degraded.go; log_report.go describes a log to the controller
 //	planned changes    handover.go gives up a leadership, and stopping.go all of them; backlog.go syncs a new replica
 //	log directories    dir_health.go degraded_dirs.go full.go act on stalled and full disks; each_dir.go serves

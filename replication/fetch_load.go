@@ -248,7 +248,7 @@ func (fs *fetchers) endIfNeedless(id fetcherID, f *runningFetcher) {
 		f.load.quiet, f.load.quietBytes = 0, 0
 		return
 	}
-	first := fetcherID{leader: id.leader, n: id.n}
+	first := id.first()
 	if running := fs.all[first]; running != nil && time.Now().Before(running.adoptsAfter) {
 		return
 	}
@@ -258,7 +258,8 @@ func (fs *fetchers) endIfNeedless(id fetcherID, f *runningFetcher) {
 
 // split gives some of a fetcher's partitions to an added fetcher, if the limits allow one. The caller holds mu.
 func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
-	to := fetcherID{leader: from.leader, n: from.n, added: 1}
+	to := from
+	to.added = 1
 	for fs.all[to] != nil {
 		to.added++
 	}
@@ -284,7 +285,7 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 // isSingle reports whether no other fetcher shares the fetcher's load. The caller holds mu.
 func (fs *fetchers) isSingle(id fetcherID) bool {
 	for other := range fs.all {
-		if other != id && other.leader == id.leader && other.n == id.n {
+		if other != id && other.first() == id.first() {
 			return false
 		}
 	}
@@ -293,7 +294,7 @@ func (fs *fetchers) isSingle(id fetcherID) bool {
 
 // dissolve returns the partitions of an added fetcher to the first fetcher. The caller holds mu.
 func (fs *fetchers) dissolve(from fetcherID) {
-	first := fetcherID{leader: from.leader, n: from.n}
+	first := from.first()
 	if fs.all[first] == nil {
 		fs.start(first, 0)
 	}

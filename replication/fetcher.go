@@ -39,7 +39,7 @@ type fetcher struct {
 	brokerEpoch func() int64
 	// throttle holds back partitions that are listed for it; nil for none.
 	throttle *throttle
-	// source is not nil if the leader is a broker of another cluster. The throttle is for all partitions then.
+	// source is set in a linkFetcher, whose throttle is for all partitions.
 	source *fromSource
 	// onLoad is called on the fetcher's goroutine, between two exchanges. It is nil if no fetcher can be added.
 	onLoad func(loadLevel)
@@ -121,17 +121,16 @@ type followed struct {
 	received  windowBytes
 }
 
-// fetchConfig is the replica.fetch.* keys.
+// fetchConfig is a fetcher's kind, and the replica.fetch.* keys.
 type fetchConfig struct {
+	kind                                 fetcherKind
 	maxBytes, responseMaxBytes, minBytes int32
 	maxWait, backoff                     time.Duration
 	// grows lets a partition ask for more than maxBytes, which would limit it to that many bytes in a round trip.
 	grows bool
 	// responseMayGrow says that an added fetcher may ask for more than responseMaxBytes.
 	responseMayGrow bool
-	// backlog says that no producer waits for the fetcher.
-	backlog bool
-	// interval replaces maxWait in a fetcher that asks for the bucket, and is nil in any other.
+	// interval replaces maxWait in a bucketFetcher, and is nil in any other kind.
 	interval func() time.Duration
 }
 
@@ -178,7 +177,7 @@ func (f *fetcher) follow(p *Partition, epoch int32) {
 		}
 		f.forget(old)
 	}
-	if f.source != nil {
+	if f.cfg.kind == linkFetcher {
 		p.catchUp.unbroken.Store(nil) // another broker of the source may have compacted further
 	}
 	f.add(&followed{p: p, id: id, epoch: epoch, leadersMark: math.MaxInt64})
@@ -325,7 +324,7 @@ func (f *fetcher) run(ctx context.Context) {
 // reconnect connects after a failure, before the next request is built. That request names all
 // partitions, and building it for every attempt at a dead leader would slow down the failover.
 func (f *fetcher) reconnect(ctx context.Context) error {
-	if link, ok := f.link.(Connector); ok && f.failures > 0 && f.source == nil {
+	if link, ok := f.link.(Connector); ok && f.failures > 0 && f.cfg.kind != linkFetcher {
 		return link.Connect(ctx)
 	}
 	return nil
@@ -349,7 +348,7 @@ func (f *fetcher) backOff(ctx context.Context, err error) {
 
 // noteExchange keeps the outcome of an exchange with a source. A single failure is no trouble.
 func (f *fetcher) noteExchange(err error) {
-	if f.source == nil {
+	if f.cfg.kind != linkFetcher {
 		return
 	}
 	if err != nil {
@@ -470,7 +469,7 @@ func (f *fetcher) compose(r *FetchRequest) (wait time.Duration) {
 	slices.SortFunc(r.Partitions, func(a, b FetchPosition) int { return byTopic(a.PartitionID, b.PartitionID) })
 	slices.SortFunc(r.Forgotten, byTopic)
 	r.BrokerEpoch, r.MinBytes, r.MaxBytes = f.brokerEpoch(), f.cfg.minBytes, f.cfg.responseMaxBytes
-	r.ThroughBucket = f.cfg.interval != nil
+	r.ThroughBucket = f.cfg.kind == bucketFetcher
 	return wait
 }
 
@@ -566,14 +565,14 @@ func (f *fetcher) holdBack() (wait time.Duration) {
 // heldBack reports whether n, whose log ends at end, is not to be asked for:
 // throttled and not in sync (KIP-73). A move of the balancer has only its own throttle. The caller holds mu.
 func (f *fetcher) heldBack(n *followed, end int64) bool {
-	listed := f.source != nil && !n.p.isPruned() || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
+	listed := f.cfg.kind == linkFetcher && !n.p.isPruned() || n.p.throttledAsFollower.Load() && n.p.copyTo(n.p.env.nodeID) == nil
 	return f.throttle != nil && listed && f.throttle.exceeded() && f.mayWait(n, end)
 }
 
 // mayWait says whether a throttle may delay n. Producers wait for a member of the ISR, so it is never delayed, not even before the
 // first response, while leadersMark is unknown. The caller holds mu.
 func (f *fetcher) mayWait(n *followed, end int64) bool {
-	return end < n.leadersMark && (f.source != nil || n.p.outsideISR())
+	return end < n.leadersMark && (f.cfg.kind == linkFetcher || n.p.outsideISR())
 }
 
 // throttlePause is when to look again at what is held back: the throttle may
@@ -614,8 +613,8 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 	// the next request, which tells the leader what this broker has.
 	var syncing []fetchedFor
 	var work background.Work
-	bulk := resp.recordBytes() >= background.BulkBytes
-	if bulk && !f.cfg.backlog {
+	bulk, givesWay := resp.recordBytes() >= background.BulkBytes, f.cfg.kind.settings().givesWay
+	if bulk && !givesWay {
 		background.Handover() // producers wait for a member of the ISR, so it gives way to nothing
 	}
 	for i := range resp.Partitions {
@@ -631,9 +630,9 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 			n.syncing = true
 			syncing = append(syncing, fetchedFor{n, got})
 		default:
-			if bulk && f.cfg.backlog {
+			if bulk && givesWay {
 				work.Yield()
-			} else if bulk && f.cfg.interval != nil {
+			} else if bulk && f.cfg.kind == bucketFetcher {
 				work.YieldBriefly()
 			}
 			f.apply(ctx, n, got)
@@ -726,10 +725,10 @@ func (f *fetcher) handle(ctx context.Context, n *followed, got *Fetched) error {
 			err = n.p.startOver(n.epoch, n.at.Offset, must.Reason)
 		}
 	}
-	if f.source != nil && (errors.Is(err, errNotFollowing) || errors.Is(err, errAwaitsEpoch) || errors.Is(err, errAwaitsFollowers)) {
+	if f.cfg.kind == linkFetcher && (errors.Is(err, errNotFollowing) || errors.Is(err, errAwaitsEpoch) || errors.Is(err, errAwaitsFollowers)) {
 		return err // the shadow may copy again in a moment, and has to ask for these records once more
 	}
-	if f.source != nil && err != nil {
+	if f.cfg.kind == linkFetcher && err != nil {
 		f.source.errors.Add(1)
 	}
 	switch {

@@ -16,7 +16,7 @@ func TestShadowFallsBehindWhileAnswersAreWithheld(t *testing.T) {
 		l := &scriptedLeader{asked: make(chan FetchRequest), answers: make(chan func(*FetchResponse) error)}
 		f := newFetcher(l, fetchConfig{maxBytes: 1 << 20, responseMaxBytes: 1 << 20, minBytes: 1, maxWait: time.Second, backoff: time.Second},
 			func() int64 { return 7 }, zerolog.Nop())
-		f.source = s.env.source
+		f.cfg.kind, f.source = linkFetcher, s.env.source
 		s.mustGet(5, 3)
 		f.follow(s.Partition, 1000)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -262,7 +262,7 @@ func TestMirrorOfAPrunedLog(t *testing.T) {
 	if _, err := s.rebase(1000, 10, 12, NoEpoch); err != nil || s.status().Missed > 0 || !s.status().NeverCaughtUp {
 		t.Fatalf("after a pause: %v, %+v", err, s.status())
 	}
-	f := &fetcher{source: s.env.source, throttle: s.env.source.throttle}
+	f := &fetcher{cfg: fetchConfig{kind: linkFetcher}, source: s.env.source, throttle: s.env.source.throttle}
 	f.throttle.limit.Store(1)
 	if f.throttle.record(1 << 20); !f.throttle.exceeded() || f.heldBack(&followed{p: s.Partition, leadersMark: 12}, 10) {
 		t.Error("the snapshots wait for the link's rate")

@@ -4,14 +4,17 @@
 // # Source files
 //
 // Begin with partition.go: a Partition is one log with its role, epoch and high watermark. Then read manager.go and log_dir_worker.go: the
-// Manager has the partitions of this broker, in a logDirWorker for each log directory.
+// Manager has the partitions of this broker, in a logDirWorker for each log directory. environment.go is what they share.
 //
 //	pure rules         isr.go watermark.go epoch.go have no clock and no lock
 //	applying metadata  manager.go, placement.go (which worker), log_dir_worker.go, role.go (one partition); reopen.go retries logs
 //	a role's state     leadership.go following.go atomic_role.go
-//	writes             partition.go append_group.go sync_background.go transactions.go delete.go
+//	writes             append.go append_group.go sync_background.go transactions.go delete.go;
+//	                   isolation.go limits a leader that may have been replaced
+//	committing         partition_watermark.go moves the high watermark, and notifies what waits for it
 //	reads              read.go follower_reads.go log_start.go; volume.go counts the traffic
-//	parked requests    waiters.go; wakeups.go wakes a fetch once for all partitions of a request
+//	parked requests    waiters.go; partition_watches.go (fetches) and partition_acks.go (writes) are the partition's side;
+//	                   wakeups.go wakes a fetch once for all partitions of a request
 //	followers          fetch*.go copy from a leader over transport.go, and follower.go applies the responses;
 //	                   joining.go adds partitions during a long poll, and fetch_load.go fetchers under load;
 //	                   fetcher_kinds.go has the settings of each kind; throttle*.go through_bucket.go

@@ -4,6 +4,8 @@ import (
 	"context"
 	"hash/crc32"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -40,7 +42,7 @@ type bundleUpload struct {
 // newBundleWriter returns a writer that the caller must close.
 func newBundleWriter(ctx context.Context, first Bundle, memoryLimit int64, put putBundle) *bundleWriter {
 	w := &bundleWriter{put: put, next: first}
-	budget := overlap.NewBudget(min(memoryLimit/uploadMemoryPart, (mostUploads-1)*bundleBytes))
+	budget := semaphore.NewWeighted(min(memoryLimit/uploadMemoryPart, (mostUploads-1)*bundleBytes))
 	w.uploads = overlap.NewWindow(ctx, budget, func(u bundleUpload) error {
 		if u.err == nil {
 			w.written, w.spare = append(w.written, u.Bundle), u.batches

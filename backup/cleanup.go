@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/rpc"
@@ -132,7 +134,7 @@ var (
 func (t *term) deleteIn(ctx context.Context, prefixes []string, g *garbage, img *metadata.Image) (deleted int, _ error) {
 	d := &deletion{term: t, began: img, topics: foldersOf(img)}
 	var readErr error
-	searches := overlap.NewWindow(ctx, overlap.NewBudget(readers-1), func(found foundGarbage) error {
+	searches := overlap.NewWindow(ctx, semaphore.NewWeighted(readers-1), func(found foundGarbage) error {
 		d.waiting, readErr = append(d.waiting, found.names...), cmp.Or(readErr, found.err)
 		if len(d.waiting) < remote.MaxList {
 			return nil

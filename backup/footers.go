@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
@@ -21,7 +23,7 @@ var errWalkEnded = errors.New("the caller wants no further footer")
 
 // walkFooters yields the items of a chain that end above an offset, in order, and loads the footers of the next items meanwhile. An error
 // of the walk comes last.
-func walkFooters(ctx context.Context, chain object.Chain, above int64, ahead *overlap.Budget) iter.Seq2[*footerLoad, error] {
+func walkFooters(ctx context.Context, chain object.Chain, above int64, ahead *semaphore.Weighted) iter.Seq2[*footerLoad, error] {
 	return func(yield func(*footerLoad, error) bool) {
 		loads := overlap.NewWindow(ctx, ahead, func(l *footerLoad) error {
 			if !yield(l, nil) {

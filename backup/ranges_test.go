@@ -10,7 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/overlap"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -56,7 +57,7 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 		"a footer fails": {0, 1, -1, []byte{0, 1, 2, 3}, errDamaged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ahead, began := overlap.NewBudget(object.MaxBytes-c.reserved), time.Now()
+			ahead, began := semaphore.NewWeighted(object.MaxBytes-c.reserved), time.Now()
 			var taken []byte
 			objects := func(yield func(objectChunks, error) bool) {
 				if yield(objectChunks{"first", chunks[:1]}, nil) && yield(objectChunks{"second", chunks[1:]}, nil) && errors.Is(c.err, errDamaged) {
@@ -72,8 +73,8 @@ func TestRangesAreLoadedAheadAndTakenInOrder(t *testing.T) {
 			if !errors.Is(err, c.err) || !slices.Equal(taken, c.taken) {
 				t.Errorf("%s: got the ranges %v and the error %v", name, taken, err)
 			}
-			if got := int64(time.Since(began) / time.Second); got != c.roundTrips || ahead.Free() != object.MaxBytes-c.reserved {
-				t.Errorf("%s: took %d round trips, and left %d bytes free", name, got, ahead.Free())
+			if got := int64(time.Since(began) / time.Second); got != c.roundTrips || !ahead.TryAcquire(object.MaxBytes-c.reserved) {
+				t.Errorf("%s: took %d round trips, or did not release the whole budget", name, got)
 			}
 		})
 	}
@@ -107,7 +108,7 @@ func TestAWalkThatEndsEarlyReleasesItsPlaces(t *testing.T) {
 		}
 		chain := object.Chain{Store: l.bucket, Folder: object.Folder(labCluster, labTopic, 0), Key: l.Image().Tier(labTopic, 0)}
 		for last := int64(1); last <= 4; last++ {
-			ahead, end := overlap.NewBudget(2), int64(0)
+			ahead, end := semaphore.NewWeighted(2), int64(0)
 			for item, err := range walkFooters(t.Context(), chain, 0, ahead) {
 				if must(t, errors.Join(err, item.err)); item.footer.Start != end {
 					t.Errorf("the object from offset %d on follows offset %d", item.footer.Start, end)
@@ -116,8 +117,8 @@ func TestAWalkThatEndsEarlyReleasesItsPlaces(t *testing.T) {
 					break
 				}
 			}
-			if end != last || ahead.Free() != 2 {
-				t.Errorf("the walk up to offset %d ends at %d, with %d places free", last, end, ahead.Free())
+			if end != last || !ahead.TryAcquire(2) {
+				t.Errorf("the walk up to offset %d ends at %d, or did not release the whole budget", last, end)
 			}
 		}
 	})

@@ -1,7 +1,8 @@
 package backup
 
 import (
-	"github.com/gregor-broker/gregor/internal/overlap"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
@@ -39,13 +40,13 @@ type rangeLimits struct {
 	// bytes is the size at which a request ends.
 	bytes int64
 	// ahead counts bytes.
-	ahead *overlap.Budget
+	ahead *semaphore.Weighted
 }
 
 func (b readBudget) ranges() rangeLimits {
 	chunks := max(int64(b)/(readers+rangesAhead)/object.ChunkBytes, 1)
 	bytes := chunks * object.ChunkBytes
-	return rangeLimits{bytes, overlap.NewBudget(rangesAhead * bytes)}
+	return rangeLimits{bytes, semaphore.NewWeighted(rangesAhead * bytes)}
 }
 
 // weightOf returns the part of the budget that a request takes, so that no more than `most` small requests are in flight.

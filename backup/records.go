@@ -7,6 +7,8 @@ import (
 	"iter"
 	"slices"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -71,7 +73,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, budget read
 		r.lacks(r.End)
 		return done(r)
 	}
-	ranges, footers := budget.ranges(), overlap.NewBudget(footersAhead)
+	ranges, footers := budget.ranges(), semaphore.NewWeighted(footersAhead)
 	err := overlap.UntilError(ctx, readers, all, func(ctx context.Context, r *reading) error {
 		if err := r.note(r.readObjects(ctx, store, ranges, footers, p.image.ClusterID)); err != nil || r.First > 0 {
 			return err
@@ -88,7 +90,7 @@ func (p *Point) readRecords(ctx context.Context, store remote.Store, budget read
 	return overlap.UntilError(ctx, readers, bundled, func(_ context.Context, r *reading) error { return finish(r) })
 }
 
-func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges rangeLimits, footers *overlap.Budget, cluster string) error {
+func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges rangeLimits, footers *semaphore.Weighted, cluster string) error {
 	if _, found := object.Head(r.key); !found || r.from >= min(r.key.End, r.End) {
 		return nil
 	}
@@ -110,7 +112,7 @@ func (r *reading) readObjects(ctx context.Context, store remote.Store, ranges ra
 }
 
 // intactObjects yields the wanted chunks of the objects whose footers can be read, and notes the other offsets of the key as lost.
-func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead *overlap.Budget) iter.Seq2[objectChunks, error] {
+func (r *reading) intactObjects(ctx context.Context, chain object.Chain, ahead *semaphore.Weighted) iter.Seq2[objectChunks, error] {
 	return func(yield func(objectChunks, error) bool) {
 		listed := r.from
 		for item, err := range walkFooters(ctx, chain, r.from, ahead) {
@@ -146,10 +148,10 @@ var errNoObject = errors.New("no object has them")
 // readBundles passes the runs of all bundles to their readings. It loads several bundles at a time, and uses them in order.
 func (p *Point) readBundles(ctx context.Context, store remote.Store, budget readBudget, all []*reading) error {
 	byID, wanted, cluster := readingsByID(all), wantedBy(all), p.image.ClusterID
-	batches := overlap.NewWindow(ctx, overlap.NewBudget(int64(budget)), func(l loadedBundle) error { return l.pass(all, byID) })
+	batches := overlap.NewWindow(ctx, semaphore.NewWeighted(int64(budget)), func(l loadedBundle) error { return l.pass(all, byID) })
 	defer batches.Close()
 	// Only its index says how much of a bundle is wanted, and so how much memory the download needs.
-	indexes := overlap.NewWindow(ctx, overlap.NewBudget(bundlesAhead-1), func(l loadedBundle) error {
+	indexes := overlap.NewWindow(ctx, semaphore.NewWeighted(bundlesAhead-1), func(l loadedBundle) error {
 		weight := budget.weightOf(l.downloadBytes(), bundlesAhead)
 		return batches.Start(weight, func(ctx context.Context) loadedBundle { return l.loadBatches(ctx, store, cluster) })
 	})

@@ -10,6 +10,8 @@ import (
 	"sort"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -105,7 +107,7 @@ var errSearchEnded = errors.New("the search needs no further restore point")
 // readAhead reads several restore points at a time, in the order in which lastWith asks for them, until one has a wanted topic.
 func (s *topicSearch) readAhead(ctx context.Context, n int, wanted func(metadata.ID) bool) {
 	ends := func(i int) bool { return s.err != nil || s.seen[i] != nil && wanted(s.seen[i].id) }
-	loads := overlap.NewWindow(ctx, overlap.NewBudget(int64(s.budget)), func(p searchedPoint) error {
+	loads := overlap.NewWindow(ctx, semaphore.NewWeighted(int64(s.budget)), func(p searchedPoint) error {
 		s.note(p)
 		if ends(p.index) {
 			return errSearchEnded

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/overlap"
+	"golang.org/x/sync/semaphore"
 )
 
 // Unless num.replica.fetchers is set, the number of fetchers follows the load. All partitions of a leader begin in one fetcher, because
@@ -58,11 +58,11 @@ func mostFetchers(cores, dirs int) int32 {
 }
 
 // newFetcherMemory returns the budget of a broker's added fetchers. A memory limit of 0 is unknown, and limits nothing.
-func newFetcherMemory(memoryLimit int64) *overlap.Budget {
+func newFetcherMemory(memoryLimit int64) *semaphore.Weighted {
 	if memoryLimit <= 0 {
-		return overlap.NewBudget(math.MaxInt64)
+		return semaphore.NewWeighted(math.MaxInt64)
 	}
-	return overlap.NewBudget(memoryLimit / fetcherMemoryPart)
+	return semaphore.NewWeighted(memoryLimit / fetcherMemoryPart)
 }
 
 // loadLevel is what a window says about a fetcher.
@@ -271,7 +271,7 @@ func (fs *fetchers) split(from fetcherID, f *runningFetcher) {
 		return
 	}
 	given, responseMaxBytes := f.relief()
-	if len(given) == 0 || !fs.memory.Reserve(int64(responseMaxBytes)) {
+	if len(given) == 0 || !fs.memory.TryAcquire(int64(responseMaxBytes)) {
 		return
 	}
 	added := fs.start(to, responseMaxBytes)

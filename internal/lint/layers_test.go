@@ -47,7 +47,7 @@ var layers = map[string]layer{
 	"broker/peer":                {ours: []string{"broker/internal/relay", "protocol", "replication"}, third: []string{kmsg, kerr}},
 	"link/source":                {ours: []string{"broker/peer", "broker/secure", "metadata", "protocol", "replication"}, third: []string{kmsg, kerr, zerolog}},
 	"metadata/controller":        {ours: []string{"protocol", "metadata"}, third: []string{kerr, zerolog}},
-	"replication":                {ours: []string{"protocol", "storage", "metadata", "config"}, third: []string{kerr, zerolog}},
+	"replication":                {ours: []string{"protocol", "storage", "metadata", "config"}, third: []string{kerr, zerolog, xsync}},
 	"coordinator/runtime":        {ours: []string{"protocol"}, third: []string{kerr, zerolog}},
 	"coordinator/group":          {ours: []string{"coordinator/records", "coordinator/runtime", "coordinator/group/assignor", "coordinator/group/streams", "metadata", "protocol"}, third: []string{kmsg, kerr, kbin}},
 	"coordinator/group/assignor": {},
@@ -259,7 +259,7 @@ var layers = map[string]layer{
 			"auth", "broker/adminhttp", "metadata/service", "config", "metadata", "metadata/backup", "metadata/retry", "protocol",
 			"replication", "replication/tier", "replication/tier/object", "storage", "storage/remote",
 		},
-		third: []string{prometheus, kmsg, kerr, klauspost, zerolog},
+		third: []string{prometheus, kmsg, kerr, klauspost, zerolog, xsync},
 	},
 	"coordinator/txn/reconcile": {
 		ours: []string{

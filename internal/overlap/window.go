@@ -2,47 +2,16 @@ package overlap
 
 import (
 	"context"
-	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 )
-
-// Budget limits what several Windows have in flight beyond the one call that each may make. So a single large job does not wait for
-// one request after the other, and many jobs need little more memory. The unit is the caller's, such as bytes or requests. A nil
-// Budget has no room.
-type Budget struct{ free atomic.Int64 }
-
-// NewBudget returns a Budget of a size.
-func NewBudget(size int64) *Budget {
-	b := new(Budget)
-	b.free.Store(size)
-	return b
-}
-
-// Free is what no call has taken.
-func (b *Budget) Free() int64 { return b.free.Load() }
-
-// Release returns what Reserve has taken.
-func (b *Budget) Release(weight int64) { b.free.Add(weight) }
-
-// Reserve takes a weight if the budget has room for it. A Window reserves for its own calls.
-func (b *Budget) Reserve(weight int64) bool {
-	for b != nil {
-		free := b.free.Load()
-		if free < weight {
-			return false
-		}
-		if b.free.CompareAndSwap(free, free-weight) {
-			return true
-		}
-	}
-	return false
-}
 
 // Window keeps calls in flight, such as requests to a bucket, and passes on their results in the order in which the calls began. One
 // goroutine uses a Window, and has to call Close.
 type Window[R any] struct {
 	ctx    context.Context //nolint:containedctx // the life of the calls, which outlast Start
 	cancel context.CancelFunc
-	budget *Budget
+	budget *semaphore.Weighted
 	take   func(R) error
 	calls  []*call[R]
 	err    error
@@ -58,7 +27,11 @@ type call[R any] struct {
 
 // NewWindow returns a Window that passes each result to take, within Start and Finish. After take has failed, the Window starts no
 // further call and passes on no further result.
-func NewWindow[R any](ctx context.Context, budget *Budget, take func(R) error) *Window[R] {
+//
+// The budget limits what several Windows have in flight beyond the one call that each may make. So a single large job does not wait for
+// one request after the other, and many jobs need little more memory. The unit is the caller's, such as bytes or requests. A nil
+// budget has no room.
+func NewWindow[R any](ctx context.Context, budget *semaphore.Weighted, take func(R) error) *Window[R] {
 	w := &Window[R]{budget: budget, take: take}
 	w.ctx, w.cancel = context.WithCancel(ctx)
 	return w
@@ -69,7 +42,7 @@ func NewWindow[R any](ctx context.Context, budget *Budget, take func(R) error) *
 func (w *Window[R]) Start(weight int64, do func(context.Context) R) error {
 	c := &call[R]{done: make(chan struct{})}
 	for w.err == nil && len(w.calls) > 0 {
-		if w.budget.Reserve(weight) {
+		if w.budget != nil && w.budget.TryAcquire(weight) {
 			c.reserved = weight
 			break
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 )
 
 func TestWindow(t *testing.T) {
@@ -27,7 +29,7 @@ func TestWindow(t *testing.T) {
 		"a failure cancels the rest":   {weight, []time.Duration{1, 1, 100, 100}, 1, []int{0, 1}, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			budget, began := NewBudget(tc.budget), time.Now()
+			budget, began := semaphore.NewWeighted(tc.budget), time.Now()
 			var taken []int
 			w := NewWindow(t.Context(), budget, func(n int) error {
 				if taken = append(taken, n); n == tc.failsAt {
@@ -49,8 +51,8 @@ func TestWindow(t *testing.T) {
 			if !slices.Equal(taken, tc.want) || errors.Is(err, errTaken) != (tc.failsAt >= 0) {
 				t.Errorf("%s: took the results %v, and ended with %v", name, taken, err)
 			}
-			if took := time.Since(began); took != tc.took*time.Second || budget.Free() != tc.budget {
-				t.Errorf("%s: took %v, and left a budget of %d", name, took, budget.Free())
+			if took := time.Since(began); took != tc.took*time.Second || !budget.TryAcquire(tc.budget) {
+				t.Errorf("%s: took %v, or did not release the whole budget", name, took)
 			}
 		})
 	}

@@ -106,8 +106,8 @@ func (c *conn) heed(notices uint64, api *handler.API, body []byte) error {
 		}
 		return nil
 	case notices%oneRepeat == c.noticed%oneRepeat: // only a repeat
-		c.closesForRefresh = api.Key == keyProduce && c.info.IsLibrdkafka()
-	case !c.info.IsLibrdkafka():
+		c.closesForRefresh = api.Key == keyProduce && c.info.Traits.RefreshesOnClose
+	case !c.info.Traits.RefreshesOnClose:
 		c.info.StaleMetadata = true
 	case !c.s.refreshCloses.Load():
 	case api.Key == keyFetch && !c.sendsWithoutAcks:

@@ -35,7 +35,7 @@ import (
 func apiVersions(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	r.Conn.sentApiVersionsV0 = req.Version == 0
+	r.Conn.Traits.sentApiVersionsV0 = req.Version == 0
 	if req.Version >= 3 {
 		if !validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion) {
 			resp.ErrorCode = kerr.InvalidRequest.Code
@@ -46,6 +46,7 @@ func apiVersions(b *Broker, r *Request) (kmsg.Response, error) {
 			return resp, nil
 		}
 		r.Conn.SoftwareName, r.Conn.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+		r.Conn.Traits = traitsOf(req.ClientSoftwareName)
 		r.Conn.Meter.SetSoftware(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 	}
 	resp.ApiKeys = b.apiKeysFor(r)

@@ -37,7 +37,7 @@ func pusher(r *Request) *telemetry.Client {
 	return &telemetry.Client{
 		ID: r.Header.ClientID, SoftwareName: r.Conn.SoftwareName, SoftwareVersion: r.Conn.SoftwareVersion,
 		Address: r.Conn.RemoteHost, Port: r.Conn.Port, Principal: r.Conn.Principal,
-		Connection: r.Conn, OnClose: r.Conn.OnClose,
+		ReadsMetricNames: r.Conn.Traits.readsMetricNames, Connection: r.Conn, OnClose: r.Conn.OnClose,
 	}
 }
 

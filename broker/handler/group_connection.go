@@ -48,7 +48,7 @@ func (b *Broker) newMemberConnection(info *ConnInfo) *memberConnection {
 	// Tests have a fast network, and may rely on fast rebalances.
 	isTestBroker := b.Faults != nil
 	c := &memberConnection{groups: map[string]bool{}}
-	c.unwatched = group.Connection{Principal: info.Principal, NeedsConfiguredInterval: info.IsLibrdkafka() && !isTestBroker}
+	c.unwatched = group.Connection{Principal: info.Principal, NeedsConfiguredInterval: info.Traits.needsConfiguredInterval && !isTestBroker}
 	c.watched = c.unwatched
 	c.watched.Watched, c.watched.ClosedByPeer = true, info.ClosedByPeer
 	info.OnClose(func() {

@@ -25,10 +25,6 @@ type SourceClients interface {
 	IsSourceClient(host, principal, clientID string) bool
 }
 
-// franzGo is the software name of a client that fails its buffered records when a Metadata request is rejected.
-// It returns to its bootstrap address when a response names no brokers, which other clients ignore.
-const franzGo = "kgo"
-
 var errSentBack = errors.New("the switch was given up, so the client must return to its bootstrap address")
 
 // sendBack gives a client of the source no metadata, and recognizes such clients by their other requests.
@@ -46,7 +42,7 @@ func (b *Broker) sendBack(img *metadata.Image, r *Request, handle Func) (kmsg.Re
 	r.Conn.Misdirected = true // this may be the connection to the bootstrap address, which must be resolved again
 	const firstWithErrorCode = 13
 	switch {
-	case r.Conn.SoftwareName == franzGo:
+	case r.Conn.Traits.rebootstrapsWithoutBrokers:
 		response, err := handle(b, r)
 		if resp, ok := response.(*kmsg.MetadataResponse); ok {
 			resp.Brokers = nil
@@ -63,12 +59,11 @@ func (b *Broker) sendBack(img *metadata.Image, r *Request, handle Func) (kmsg.Re
 // unknownBroker is a node id that a client does not find in its metadata.
 const unknownBroker = math.MaxInt32
 
-// needsUnknownCoordinator recognizes a franz-go client that looks here for a coordinator of the source. The client would repeat
-// its request for a whole session timeout without asking for metadata, unless the coordinator is a broker that it does not know.
+// needsUnknownCoordinator recognizes a client that looks here for a coordinator of the source, and would not leave a known broker.
 func (b *Broker) needsUnknownCoordinator(r *Request, kind int8, key string) bool {
 	l := b.Cluster.Image().Link()
 	held := kind == groupCoordinator && l.Holds(key) || kind == transactionCoordinator && l.HoldsTransaction(key)
-	return held && l.GaveUp() && r.Conn.SoftwareName == franzGo && b.isSourceClient(r)
+	return held && l.GaveUp() && r.Conn.Traits.staysWithKnownCoordinator && b.isSourceClient(r)
 }
 
 func (b *Broker) isSourceClient(r *Request) bool {

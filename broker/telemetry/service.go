@@ -33,6 +33,10 @@ type Client struct {
 	Address   string
 	Port      uint16
 	Principal string
+	// ReadsMetricNames says that the client can be asked for some of its metrics. librdkafka has no more than twenty, and before
+	// 2.10.1 it misreads all names but the last; 2.5.0 to 2.5.2 then abort the process if nothing is left. Its many bindings go by
+	// many names, so only the libraries that are known to read names have this trait.
+	ReadsMetricNames bool
 	// Connection tells connections apart. OnClose has a function called when this one ends.
 	Connection any
 	OnClose    func(func())
@@ -143,7 +147,7 @@ func (s *Service) subscribe(subs []subscription) {
 // made of it are told only when a subscription matches them. Others ask once, at their start,
 // and would miss a later subscription.
 func (s *Service) Offered(c *Client) bool {
-	if c.readsNames() {
+	if c.ReadsMetricNames {
 		return true
 	}
 	for _, sub := range *s.subscriptions.Load() {

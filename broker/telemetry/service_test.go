@@ -46,7 +46,7 @@ func (l *lab) set(configs ...map[string]string) {
 
 // java is a client of whom no care has to be taken, on a connection of that name.
 func java(connection string) *Client {
-	return &Client{ID: "app-1", SoftwareName: "apache-kafka-java", SoftwareVersion: "4.4.0", Address: "10.0.0.7", Port: 4711, Connection: connection, OnClose: func(func()) {}}
+	return &Client{ID: "app-1", SoftwareName: "apache-kafka-java", SoftwareVersion: "4.4.0", Address: "10.0.0.7", Port: 4711, ReadsMetricNames: true, Connection: connection, OnClose: func(func()) {}}
 }
 
 func (l *lab) ask(c *Client, id metadata.ID) Answer {

@@ -118,7 +118,7 @@ func wantedOf(subs []subscription, c *Client, id metadata.ID) wanted {
 	}
 	w.metrics = withoutCovered(w.metrics)
 	w.id = subscriptionID(w.metrics, w.interval, id)
-	if len(w.metrics) > 0 && w.metrics[0] != everyPrefix && !c.readsNames() {
+	if len(w.metrics) > 0 && w.metrics[0] != everyPrefix && !c.ReadsMetricNames {
 		w.only, w.metrics = w.metrics, []string{everyPrefix}
 	}
 	return w
@@ -137,13 +137,6 @@ func withoutCovered(names []string) []string {
 		}
 	}
 	return out
-}
-
-// readsNames tells whether a client can be asked for some of its metrics. librdkafka has no
-// more than twenty, and before 2.10.1 it misreads all names but the last; 2.5.0 to 2.5.2 then
-// abort the process if nothing is left. Its many bindings go by many names, so this knows the others.
-func (c *Client) readsNames() bool {
-	return c.SoftwareName == "apache-kafka-java" || c.SoftwareName == "kgo"
 }
 
 func subscriptionID(metrics []string, interval time.Duration, client metadata.ID) int32 {

@@ -28,16 +28,17 @@ CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestIm
 TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
 # Randomized tests play the same cases in each run, so that a change fails only for its own faults. 0 draws a new seed.
 export RAPID_SEED ?= 1
-# The commits whose stored data and nodes every later version works with.
+# The commits whose stored data every later version opens.
 FORMAT1  := 5c97413
 FORMAT2  := 1623d9d
 FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
 FORMAT5  := 9af01576
 FORMAT6  := 29d416c1
-# These releases store format 6 too, so only their nodes need tests of their own.
+# The linter's baseline in compat-tests and bench.
 RELEASE_0_7_0 := a73dbd51
-RELEASE_0_8_0 := 5043f0d3
+# The only release whose nodes share a cluster with this one.
+PREVIOUS_RELEASE = $(shell sed -n 's/^const PreviousRelease = "\(.*\)"$$/\1/p' compat-tests/harness/broker.go)
 # The version of a tagged commit. Other builds call themselves by nextVersion in cmd/gregor/version.go.
 VERSION  ?= $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' --dirty 2>/dev/null))
 # What dist and release build for, such as "linux/amd64 darwin/arm64". Empty means all platforms.
@@ -289,14 +290,8 @@ compat: build
 	make -C .. sdk-spring || failed=1; \
 	$(GO) run ./suites || failed=1; \
 	GOMEMLIMIT=512MiB $(GO) run ./suites || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT1) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT2) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT3) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT4) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT5) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(FORMAT6) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(RELEASE_0_7_0) || failed=1; \
-	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(RELEASE_0_8_0) || failed=1; \
+	$(GO) test ./upgrade -count=1 -timeout 60m -long || failed=1; \
+	$(GO) run ./chaos -brokers 3 -for 3m -upgrade-from $(PREVIOUS_RELEASE) || failed=1; \
 	$(GO) run ./chaos -for 1m -faults kill,storm,term -period 2s || failed=1; \
 	exit $$failed
 
@@ -324,7 +319,7 @@ failover: build
 
 ## days: the scoreboard of restarts, pauses and failures on gregor and Apache Kafka; DAYSFLAGS='-days kill-* -brokers gregor' plays a part
 days: build
-	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(RELEASE_0_8_0) $(DAYSFLAGS)
+	cd compat-tests && $(GO) run ./failover days -gregor $(CURDIR)/bin/gregor -upgrade-from $(PREVIOUS_RELEASE) $(DAYSFLAGS)
 ifeq ($(DAYSFLAGS),)
 	$(MAKE) days DAYSFLAGS='-secure -brokers gregor -days grow,move-node,move-controllers,empty-disk,rollback'
 	$(MAKE) matrix

@@ -17,9 +17,6 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// firstFormat is the commit whose clusters every later version goes on with.
-const firstFormat = "5c97413"
-
 // freshMetadata lets a writer find a new leader at once.
 var freshMetadata = kgo.MetadataMinAge(20 * time.Millisecond)
 
@@ -54,14 +51,12 @@ func (w *writer) use(c *kgo.Client) {
 	w.client = c
 }
 
-// TestRunningClusterIsSecured begins with a cluster of an earlier version, replaces its nodes,
+// TestRunningClusterIsSecured begins with a cluster of the previous release, replaces its nodes,
 // and secures them by the steps of docs/secure-running-cluster.md, while franz-go, Java and librdkafka write all the time.
 func TestRunningClusterIsSecured(t *testing.T) {
 	needAll(t)
 	dir := t.TempDir()
-	old, err := harness.BuildGregorOf(firstFormat, dir)
-	harness.Must(t, err)
-	bin := world.Gregor(t)
+	old, bin := world.Previous(t), world.Gregor(t)
 	cluster, err := harness.NewCluster(old, dir, 3)
 	harness.Must(t, err)
 	cluster.StartFor(t)
@@ -184,13 +179,10 @@ func TestRunningClusterIsSecured(t *testing.T) {
 	}
 }
 
-// TestSecuredClusterIsUpgraded replaces the nodes of a version whose controllers knew each other by
-// the host names in their certificates. The certificates have different names, and none has rights.
+// TestSecuredClusterIsUpgraded replaces the nodes of the previous release. Their certificates have different names, and none has rights.
 func TestSecuredClusterIsUpgraded(t *testing.T) {
 	needAll(t)
-	old, err := harness.BuildGregorOf("1623d9d", t.TempDir())
-	harness.Must(t, err)
-	bin := world.Gregor(t)
+	old, bin := world.Previous(t), world.Gregor(t)
 	for _, protocol := range []string{"SSL", "SASL_SSL"} {
 		t.Run(protocol, func(t *testing.T) {
 			cluster := startWithOwnCertificates(t, old, protocol)

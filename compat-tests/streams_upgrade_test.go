@@ -16,34 +16,29 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// releaseWithClockRules is the last release whose replicas of compacted topics agree by the clock.
-const releaseWithClockRules = "6dffaef0"
-
-// TestStreamsDuringAnUpgrade: three brokers that compact all the time are upgraded one by one under a Kafka Streams application, and then
-// get gregor.compaction.version. The application's results are right, and all replicas of all compacted topics have equal contents.
+// TestStreamsDuringAnUpgrade: three brokers that compact all the time are upgraded one by one under a Kafka Streams application.
+// The application's results are right, and all replicas of all compacted topics have equal contents.
 func TestStreamsDuringAnUpgrade(t *testing.T) {
 	needAll(t)
 	if *brokerFlag == "kafka" {
 		t.Skip("the test upgrades gregor")
 	}
 	dir := t.TempDir()
-	old, err := harness.BuildGregorOf(releaseWithClockRules, dir)
-	harness.Must(t, err)
-	current := world.Gregor(t)
+	old, current := world.Previous(t), world.Gregor(t)
 	c, err := harness.NewCluster(old, dir, 3, append([]string{
 		"log.roll.ms=3000", "log.cleaner.backoff.ms=500", "log.cleaner.min.cleanable.ratio=0.01", "log.cleaner.delete.retention.ms=20000",
 		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4",
 	}, streamsBroker...)...)
 	harness.Must(t, err)
 	c.StartFor(t)
-	runShopOn(t, c.Addrs(), shopKind{harness.KafkaVersion, "streams", "exactly_once_v2"}, func(s *shop) { s.upgrade(c.Nodes, current, dir) })
+	runShopOn(t, c.Addrs(), shopKind{harness.KafkaVersion, "streams", "exactly_once_v2"}, func(s *shop) { s.upgrade(c.Nodes, current) })
 	if files, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*-changelog-*", "gregor.compaction")); len(files) == 0 {
-		t.Error("no changelog was compacted under the new rules")
+		t.Error("no changelog was compacted")
 	}
 	awaitEqualReplicas(t, c.Client(t))
 }
 
-func (s *shop) upgrade(nodes []*harness.Broker, bin, dir string) {
+func (s *shop) upgrade(nodes []*harness.Broker, bin string) {
 	a, b := s.start("a"), s.start("b")
 	s.await("both run", func() bool { return s.state[a.m] == "RUNNING" && s.state[b.m] == "RUNNING" && len(s.seen) > 500 })
 	restart := func(n *harness.Broker) {
@@ -60,11 +55,6 @@ func (s *shop) upgrade(nodes []*harness.Broker, bin, dir string) {
 	for _, n := range nodes {
 		restart(n)
 	}
-	if err := harness.Run(dir, bin, "kafka-features", "--bootstrap-server", strings.Join(s.addrs, ","), "upgrade", "--feature", "gregor.compaction.version=1"); err != nil {
-		s.t.Fatal(err)
-	}
-	s.await("both go on with the feature", s.upToDate(300))
-	restart(nodes[0])
 	s.awaitInSync()
 	s.end(a, syscall.SIGTERM)
 	s.end(b, syscall.SIGTERM)

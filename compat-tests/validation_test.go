@@ -3,10 +3,8 @@ package compat
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,8 +14,6 @@ import (
 
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
-
-var withoutValidationFlag = flag.String("without-validation", "a73dbd51", "the commit or the binary of the last release without schema validation")
 
 // validationProgram is one of the harness's programs for schema validation.
 type validationProgram func(args ...string) (string, []string, error)
@@ -120,37 +116,4 @@ func TestValidationPage(t *testing.T) {
 			t.Errorf("%q is missing in:\n%s", want, out)
 		}
 	}
-}
-
-func TestRollbackWithValidation(t *testing.T) {
-	c, _ := clusterWithRegistry(t)
-	current, older := world.Gregor(t), *withoutValidationFlag
-	if !filepath.IsAbs(older) {
-		var err error
-		older, err = harness.BuildGregorOf(older, t.TempDir())
-		harness.Must(t, err)
-	}
-	roll := func(bin string, nodes ...*harness.Broker) {
-		for _, n := range nodes {
-			n.Use(bin)
-			harness.Must(t, errors.Join(n.Stop(), n.Start(), c.AwaitISR(t.Context(), "kept", "cleared")))
-		}
-	}
-	expect := func(line, want string) {
-		t.Helper()
-		out, err := exec.CommandContext(t.Context(), current, append(strings.Fields(line), "-b", c.Addrs()[0])...).CombinedOutput()
-		if (err == nil) != (want == "") || !strings.Contains(string(out), want) {
-			t.Fatalf("gregor %s: %v: want %q in\n%s", line, err, want, out)
-		}
-	}
-	expect("topic create kept cleared -r 3 -c value.schema.validation=id", "")
-	roll(older, c.Nodes[2])
-	expect("topic create more -c value.schema.validation=id", "Upgrade broker 3 first")
-	roll(older, c.Nodes[:2]...)
-	expect("produce kept text", "")
-	expect("topic alter cleared -c retention.ms=1000000", "Unknown topic config name")
-	harness.Must(t, harness.Run(t.TempDir(), older, "kafka-configs", "--bootstrap-server", c.Addrs()[0], "--alter", "--topic", "cleared", "--delete-config", "value.schema.validation"))
-	expect("topic alter cleared -c retention.ms=1000000", "")
-	roll(current, c.Nodes...)
-	expect("produce kept text", "has no schema id")
 }

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,22 +12,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
-
-var previousFlag = flag.String("previous", "5043f0d3", "the commit or the binary of the release that TestRollback returns to")
 
 // TestRollback lets the previous release and this one take turns on the same disks and bucket, after clean stops and after kills.
 // At the end, the previous release restores this release's backup. The scoreboard's day "rollback" has the rolling restarts.
 func TestRollback(t *testing.T) {
-	current := world.Gregor(t)
-	previous := *previousFlag
-	if !filepath.IsAbs(previous) {
-		var err error
-		previous, err = harness.BuildGregorOf(previous, home(t, "previous"))
-		must(t, err)
-	}
+	current, previous := world.Gregor(t), world.Previous(t)
 	c := startCluster(t, pageBucket, "remote.backup.interval.ms=5000", "log.flush.offset.checkpoint.interval.ms=1000")
 	l := &ledger{cluster: c}
 	c.create(orders, 1)

@@ -6,7 +6,7 @@
 //	chaos -seed N                     the same schedule again
 //	chaos -faults kill,storm,term     a kill loop, with groups of every type whose commits are audited
 //	chaos -clients all                Java's clients and librdkafka's beside franz-go's
-//	chaos -upgrade-from 5c97413       nodes of an earlier version become today's one by one
+//	chaos -upgrade-from 5043f0d3      nodes of the previous release become today's one by one
 //	chaos -broker kafka -import       gregor takes over the data of Apache Kafka in the middle
 //	chaos -export                     at the end, Apache Kafka must serve what gregor served
 //	chaos -follow -rounds 100         gregor follows Apache Kafka, and the clients are switched over, again and again
@@ -142,12 +142,9 @@ func (o options) killLoop() bool {
 	return o.brokers == 1 && o.controllers == 0 && !slices.ContainsFunc(strings.Split(o.chosen, ","), isOther)
 }
 
-// firstRelease is the commit of the only release without share groups.
-const firstRelease = "5c97413"
-
 // shares tells whether there is a share group. An import does not bring its state.
 func (o options) shares() bool {
-	return !strings.HasPrefix(o.upgradeFrom, firstRelease) && !o.takesOver && o.follow.sharesGoOn()
+	return !o.takesOver && o.follow.sharesGoOn()
 }
 
 // others are the clients beside franz-go.
@@ -387,7 +384,7 @@ func (c *chaos) prepare(between *netns.Net) (harness.Cluster, error) {
 			places[i] = harness.Place{Host: between.Host(i), Command: between.Command(i)}
 		}
 	}
-	layout := harness.Layout{Brokers: places[:c.brokers], Controllers: places[c.brokers:], ControllersDial: c.upgradeFrom != ""}
+	layout := harness.Layout{Brokers: places[:c.brokers], Controllers: places[c.brokers:]}
 	switch c.broker {
 	case "gregor":
 		if c.bin == "" {
@@ -563,10 +560,6 @@ func (c *chaos) nemesis(nodes []*harness.Broker, net *proxy.Set, between *netns.
 	}
 	if c.upgradeFrom != "" {
 		n.Upgrade = func(i int) { nodes[i].Use(c.bin) }
-		n.RaiseFeatures = func() error {
-			return harness.Run(c.dir, c.bin, "kafka-features", "--bootstrap-server", strings.Join(harness.Cluster{Nodes: brokers}.Addrs(), ","), "upgrade",
-				"--feature", "gregor.election.version=1", "--feature", "gregor.compaction.version=1")
-		}
 	}
 	if c.takesOver {
 		n.Import = func() error { return c.takeOver(nodes) }

@@ -20,10 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-var (
-	withoutForwardingFlag = flag.String("without-forwarding", "a73dbd51", "the commit or the binary of release 0.7.0")
-	roundTripFlag         = flag.Duration("round-trip", 20*time.Millisecond, "the round trip between the clusters of a link that forwards")
-)
+var roundTripFlag = flag.Duration("round-trip", 20*time.Millisecond, "the round trip between the clusters of a link that forwards")
 
 // company has three Kafka brokers that are a round trip away from three gregor nodes and from all applications.
 type company struct {
@@ -241,47 +238,4 @@ func (m *company) rejectTransactions() {
 			m.t.Errorf("%s is not told to stay on the source", a.name)
 		}
 	}
-}
-
-func TestForwardingWaitsForTheUpgrade(t *testing.T) {
-	older := *withoutForwardingFlag
-	if _, err := os.Stat(older); err != nil {
-		older, err = harness.BuildGregorOf(older, home(t, "older"))
-		must(t, err)
-	}
-	source, err := harness.Gregor(world.Gregor(t), home(t, "source"), "schema.registry.address=", "http.address=")
-	must(t, err)
-	t.Cleanup(source.Kill)
-	layout := harness.Layout{Brokers: harness.Here(2), Controllers: harness.Here(1)}
-	c, err := harness.NewClusterOf(world.Gregor(t), nil, home(t, "gregor"), layout, "schema.registry.address=", "http.address=")
-	must(t, err)
-	var upgraded harness.Cluster
-	var waiting []*harness.Broker
-	for _, b := range c.Nodes {
-		if b.ID == 1 {
-			upgraded = harness.At(b.Addr)
-		} else {
-			b.Use(older)
-			waiting = append(waiting, b)
-		}
-	}
-	c.StartFor(t)
-	forward := []string{"--forward", "--accept-risks", "no-authentication,no-authorizer"}
-	must(t, followPrints(t, upgraded, "Upgrade these nodes first: [2 101]", append([]string{"add", "--source", source.Addr}, forward...)...))
-	must(t, followPrints(t, upgraded, "records", "add", "--source", source.Addr, "--groups", "offsets"))
-	update := append([]string{"update"}, forward...)
-	for _, b := range waiting {
-		must(t, followPrints(t, upgraded, "Upgrade these nodes first", update...))
-		must(t, followPrints(t, upgraded, "Upgrade these nodes first", "move-group", "billing"))
-		must(t, b.Stop())
-		b.Use(world.Gregor(t))
-		must(t, b.Start())
-	}
-	await(t, "forwarding", func(context.Context) error { return followPrints(t, upgraded, "forwards writes", update...) })
-
-	downgraded, controller := waiting[0], waiting[1]
-	must(t, downgraded.Stop())
-	downgraded.Use(older)
-	must(t, downgraded.Launch())
-	poll.AwaitTrue(t, "the older broker stays fenced", func() bool { return strings.Contains(controller.Log(), "the cluster's link forwards writes") })
 }

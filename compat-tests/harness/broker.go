@@ -192,6 +192,17 @@ func BuildGregor(dir string) (string, error) {
 	return bin, Run(filepath.Dir(root()), "go", "build", "-o", bin, "./cmd/gregor")
 }
 
+// PreviousRelease is the commit of the only release that can share a cluster with this one. The Makefile reads this line.
+const PreviousRelease = "5043f0d3"
+
+// BuildPrevious builds the binary of PreviousRelease, or returns $GREGOR_PREVIOUS_BIN.
+func BuildPrevious(dir string) (string, error) {
+	if bin := os.Getenv("GREGOR_PREVIOUS_BIN"); bin != "" {
+		return bin, nil
+	}
+	return BuildGregorOf(PreviousRelease, dir)
+}
+
 // BuildGregorOf builds gregor's binary as it was at a commit, out of the history of the
 // tree around compat-tests.
 func BuildGregorOf(commit, dir string) (string, error) {

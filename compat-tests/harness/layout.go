@@ -49,11 +49,9 @@ type Layout struct {
 	// Brokers have the node ids from 1 on.
 	Brokers []Place
 	// Controllers are processes of their own, with the node ids from 101 on.
-	// Where there is none, every broker is a controller too.
+	// Where there is none, every broker is a controller too. Otherwise the brokers' listener is named INTERNAL, and only the brokers'
+	// files have it.
 	Controllers []Place
-	// ControllersDial gives separate controllers the settings of the brokers' listener, which gregor needed before version 0.6.0.
-	// Otherwise that listener is named INTERNAL, and only the brokers' files have it.
-	ControllersDial bool
 	// Voters, if it is not 0, lets only so many of the brokers be controllers too.
 	Voters int
 	// Release is that of Apache Kafka, KafkaVersion where it is empty.
@@ -72,7 +70,7 @@ type member struct {
 	Place
 	id                 int
 	broker, controller int // ports, 0 where it has not the role
-	// ownListenerOnly is the opposite of Layout.ControllersDial, in a cluster with separate controllers.
+	// ownListenerOnly is set in a cluster with separate controllers.
 	ownListenerOnly bool
 }
 
@@ -110,7 +108,7 @@ func NewClusterOf(bin string, jvm []string, dir string, l Layout, more ...string
 	}, more...)
 	var out []*Broker
 	for _, m := range members {
-		m.ownListenerOnly = len(l.Controllers) > 0 && !l.ControllersDial
+		m.ownListenerOnly = len(l.Controllers) > 0
 		b, err := m.prepare(bin, cmp.Or(l.Release, KafkaVersion), jvm, HomeOf(dir, m.id), common)
 		if err != nil {
 			return Cluster{}, err

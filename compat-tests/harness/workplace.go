@@ -12,8 +12,8 @@ import (
 // Workplace is what the tests of one package share.
 type Workplace struct {
 	// Dir is for the brokers' directories.
-	Dir   string
-	build func() (string, error)
+	Dir                  string
+	build, buildPrevious func() (string, error)
 }
 
 // Run calls the tests with a new directory, and returns their exit code. The directory is removed unless keep is set.
@@ -24,6 +24,7 @@ func (w *Workplace) Run(name string, keep bool, tests func() int) int {
 		return 2
 	}
 	w.Dir, w.build = dir, sync.OnceValues(func() (string, error) { return BuildGregor(dir) })
+	w.buildPrevious = sync.OnceValues(func() (string, error) { return BuildPrevious(dir) })
 	code := tests()
 	if keep {
 		fmt.Fprintln(os.Stderr, "kept", dir)
@@ -37,6 +38,14 @@ func (w *Workplace) Run(name string, keep bool, tests func() int) int {
 func (w *Workplace) Gregor(t testing.TB) string {
 	t.Helper()
 	bin, err := w.build()
+	Must(t, err)
+	return bin
+}
+
+// Previous returns the binary of the previous release, which is built once.
+func (w *Workplace) Previous(t testing.TB) string {
+	t.Helper()
+	bin, err := w.buildPrevious()
 	Must(t, err)
 	return bin
 }

@@ -98,8 +98,6 @@ type Nemesis struct {
 	// Upgrade makes the next start of a node that of its new version, which Upgrade the
 	// fault needs. Each node gets it once in a run.
 	Upgrade func(node int)
-	// RaiseFeatures is the last step of an upgrade. It is set together with Upgrade.
-	RaiseFeatures func() error
 	// Import makes the next start of all nodes, which are down, that of another broker. The fault Import needs it, which a run has
 	// once.
 	Import func() error
@@ -449,7 +447,7 @@ func (n *Nemesis) begin(targets ...int) error {
 	return nil
 }
 
-// upgrade gives the next node its new version, as an operator would, and raises the features after the last node.
+// upgrade gives the next node its new version, as an operator would.
 func (n *Nemesis) upgrade() error {
 	if n.upgraded == len(n.Nodes) {
 		return nil
@@ -461,11 +459,7 @@ func (n *Nemesis) upgrade() error {
 		return fmt.Errorf("broker %d: %w", i+1, err)
 	}
 	n.Upgrade(i)
-	if err := n.begin(i); err != nil || n.upgraded < len(n.Nodes) {
-		return err
-	}
-	n.note("raise the features")
-	return n.RaiseFeatures()
+	return n.begin(i)
 }
 
 // takeOver has another broker take the place of all nodes, as an operator would: brokers stop before controllers.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -57,23 +56,13 @@ func TestLeaderResigns(t *testing.T) {
 	write := addRecords(produceRequest(13, -1), "moves", id, 0, records(protocol.BatchParams{}, 1, 10))
 	write.TimeoutMillis = 60_000
 	writer.send(writer.frame(write))
-	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
-	defer cancel()
 	await(t, func() bool {
 		p, err := b.partitions.Partition("moves", 0)
 		return err == nil && p.Snapshot().LogEnd == 1
 	})
-	for _, move := range []func() ([]metadata.PartitionResult, error){
-		func() ([]metadata.PartitionResult, error) {
-			return b.controller.Reassign(ctx, []metadata.Reassignment{{Topic: "moves", Replicas: []int32{2, 1}}}, true)
-		},
-		func() ([]metadata.PartitionResult, error) {
-			return b.controller.ElectLeaders(ctx, metadata.PreferredElection, []metadata.TopicPartitions{{Topic: "moves", Partitions: []int32{0}}})
-		},
-	} {
-		if res, err := move(); err != nil || res[0].Err != nil {
-			t.Fatal(res, err)
-		}
+	// A planned handover would wait for the record's replication, so the leader loses its leadership by a failed disk.
+	if err := b.controller.SetOffline(metadata.Replicas{id: {0}}); err != nil {
+		t.Fatal(err)
 	}
 	resp := writer.answer(write, writer.correlation).(*kmsg.ProduceResponse)
 	p := resp.Topics[0].Partitions[0]

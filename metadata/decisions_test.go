@@ -162,6 +162,15 @@ func (s *script) run() {
 			asked = append(asked, metadata.Reassignment{Topic: name, Partition: a.Partition, Replicas: a.Replicas})
 		}
 		s.partitions(metadata.Reassign(s.img, s.env, asked, !s.d.HasArg("same-rf")))
+	case "handover": // what the leader of a partition requests when its followers have all its records
+		t, n := s.img.Topic(name), int32(s.intArg("partition", 0))
+		p := t.Partitions[n]
+		drained := metadata.ISRChange{Topic: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
+		for _, id := range p.ISR {
+			drained.NewISR = append(drained.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: s.img.Broker(id).Epoch})
+		}
+		_, plans := s.alterISR(p.Leader, drained)
+		s.partitions(nil, plans)
 	case "complete": // what a broker does for the partitions that it leads
 		moves := metadata.CompletionAmong(s.img.Brokers(), s.img.Topic(name), int32(s.intArg("id", 0)), s.intArg("rf", 3), s.env.Rand)
 		s.partitions(metadata.Reassign(s.img, s.env, moves, true))

@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// This file has the rules of version 0.4.0, which apply until the cluster raises metadata.CompactionFeature. The leader of a mirror
-// topic always follows the second rule, because its source sends no compaction state (mirror_removals.go). COMPAT(0.4)
+// This file has the rules by the clock, for logs whose leader sends no compaction state. The leader of a mirror topic follows the second
+// rule, because its source sends none (mirror_removals.go). Between replicas, they apply only while a log has no compaction state.
 //
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has a record and never gets
 // the tombstone or the marker that cancels it would show a deleted key or an aborted record, or keep a transaction open for

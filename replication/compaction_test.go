@@ -14,7 +14,7 @@ import (
 // raiseFeature makes the replicas follow the rules of internal/compaction.
 func raiseFeature(replicas ...*compactedReplica) {
 	for _, r := range replicas {
-		if err := r.setCompactionRules(true); err != nil {
+		if err := r.enableCompactionRules(); err != nil {
 			r.t.Fatal(err)
 		}
 	}

@@ -85,7 +85,7 @@ func TestShadowThatCopiesIntoAnEmptyLogBeginsAnOrigin(t *testing.T) {
 	cfg := storage.DefaultLogConfig()
 	cfg.Compact = true
 	s.setConfig(cfg)
-	if err := s.setCompactionRules(true); err != nil {
+	if err := s.enableCompactionRules(); err != nil {
 		t.Fatal(err)
 	}
 	s.mustGet(5, 3)

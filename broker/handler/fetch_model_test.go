@@ -146,15 +146,7 @@ func (m *fetchModel) anew(topic string) {
 
 // lead has another broker lead a partition, or this one again.
 func (m *fetchModel) lead(topic string, n int, replicas ...int32) {
-	ctx := m.t.Context()
-	moved, err := m.l.controller.Reassign(ctx, []metadata.Reassignment{{Topic: topic, Partition: int32(n), Replicas: replicas}}, true)
-	if err != nil || moved[0].Err != nil {
-		m.t.Fatal(moved, err)
-	}
-	elected, err := m.l.controller.ElectLeaders(ctx, metadata.PreferredElection, []metadata.TopicPartitions{{Topic: topic, Partitions: []int32{int32(n)}}})
-	if err != nil || elected[0].Err != nil {
-		m.t.Fatal(elected, err)
-	}
+	m.l.lead(topic, int32(n), replicas...)
 }
 
 // limit draws other limits: smaller than a batch, or larger than many.

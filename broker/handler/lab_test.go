@@ -25,6 +25,7 @@ import (
 type lab struct {
 	*handler.Broker
 	t          *testing.T
+	store      metadata.Store
 	controller *controller.Controller
 	partitions *replication.Manager
 	// frozen is what the clock of the partitions says; nil where it runs.
@@ -67,7 +68,7 @@ func labOf(t *testing.T, store metadata.Store, o controller.Options, around func
 		}
 	})
 	values := config.Defaults()
-	l := &lab{t: t}
+	l := &lab{t: t, store: store}
 	l.partitions = replication.New(replication.Options{Logs: logs, NodeID: o.NodeID, Config: values, Now: l.now, Isolated: l.isolated.Load, Log: zerolog.Nop()})
 	o.Store, o.Log = store, zerolog.Nop()
 	if l.controller, err = controller.New(o); err != nil {
@@ -117,6 +118,41 @@ func (l *lab) create(name string, partitions int32, configs map[string]string) {
 			l.t.Fatal(r.Err, r.Message)
 		}
 	}
+}
+
+// lead reassigns a partition, and makes the first replica its leader. The lab's leaders send no requests to the controller, so lead also
+// plays the former leader's part in the handover.
+func (l *lab) lead(topic string, n int32, replicas ...int32) {
+	l.t.Helper()
+	ctx, env := l.t.Context(), &metadata.Env{MinInsyncReplicas: 1}
+	commit := func(plans []metadata.Plan) {
+		l.t.Helper()
+		before := l.controller.Image().Topic(topic).Partitions[n].PartitionEpoch
+		if len(plans) != 1 {
+			l.t.Fatalf("%d plans for %s-%d", len(plans), topic, n)
+		}
+		if _, err := l.store.Txn(ctx, metadata.TxnOf(nil, plans[0].Commit)); err != nil {
+			l.t.Fatal(err)
+		}
+		if err := l.controller.Await(ctx, func(img *metadata.Image) bool { return img.Topic(topic).Partitions[n].PartitionEpoch > before }); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+	moved, err := l.controller.Reassign(ctx, []metadata.Reassignment{{Topic: topic, Partition: n, Replicas: replicas}}, true)
+	if err != nil || moved[0].Err != nil {
+		l.t.Fatal(moved, err)
+	}
+	_, plans := metadata.ElectLeaders(l.controller.Image(), env, metadata.PreferredElection, []metadata.TopicPartitions{{Topic: topic, Partitions: []int32{n}}})
+	commit(plans)
+
+	img := l.controller.Image()
+	p := img.Topic(topic).Partitions[n]
+	drained := metadata.ISRChange{Topic: img.Topic(topic).ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
+	for _, id := range p.ISR {
+		drained.NewISR = append(drained.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: img.Broker(id).Epoch})
+	}
+	_, plans = metadata.AlterISR(img, env, metadata.ISRRequest{BrokerID: p.Leader, BrokerEpoch: img.Broker(p.Leader).Epoch, Changes: []metadata.ISRChange{drained}}, false)
+	commit(plans)
 }
 
 func (l *lab) partition(topic string, n int32) *replication.Partition {

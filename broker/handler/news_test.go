@@ -38,14 +38,7 @@ func (p *pair) elect(topic string) (epoch int32) {
 	}
 	p.sync(topic)
 	p.hold <- struct{}{}
-	moved, err := first.Reassign(ctx, []metadata.Reassignment{{Topic: topic, Replicas: []int32{2, 1}}}, true)
-	if err != nil || moved[0].Err != nil {
-		p.t.Fatal(moved, err)
-	}
-	elected, err := first.ElectLeaders(ctx, metadata.PreferredElection, []metadata.TopicPartitions{{Topic: topic, Partitions: []int32{0}}})
-	if err != nil || elected[0].Err != nil {
-		p.t.Fatal(elected, err)
-	}
+	p.first.lead(topic, 0, 2, 1)
 	return first.Image().Topic(topic).Partitions[0].LeaderEpoch
 }
 

@@ -36,13 +36,7 @@ func (p *pair) createBoth(name string, partitions int, configs map[string]*strin
 func (p *pair) move(topic string, partition int32) {
 	p.t.Helper()
 	p.first.freeze(0)
-	res, err := p.first.controller.Reassign(p.t.Context(), []metadata.Reassignment{{Topic: topic, Partition: partition, Replicas: []int32{2, 1}}}, true)
-	if err == nil && res[0].Err == nil {
-		res, err = p.first.controller.ElectLeaders(p.t.Context(), metadata.PreferredElection, []metadata.TopicPartitions{{Topic: topic, Partitions: []int32{partition}}})
-	}
-	if err != nil || res[0].Err != nil {
-		p.t.Fatal(res, err)
-	}
+	p.first.lead(topic, partition, 2, 1)
 	p.await(p.late, func(img *metadata.Image) bool { return img.Topic(topic).Partitions[partition].Leader == 2 })
 }
 

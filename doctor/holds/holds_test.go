@@ -3,16 +3,13 @@ package holds_test
 import (
 	"fmt"
 	"net/http"
-	"path"
 	"regexp"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/metadata"
 )
 
 // cluster has a compacted topic with three replicas.
@@ -90,28 +87,4 @@ func TestHoldIsReportedUntilTheReplicaHasCompacted(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestFeatureTakesEffectOnAQuietCluster(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
-		c.compact()
-		for _, update := range []struct {
-			level  int16
-			change metadata.FeatureChange
-		}{{0, metadata.FeatureSafeDowngrade}, {1, metadata.FeatureUpgrade}} {
-			req := kmsg.NewPtrUpdateFeaturesRequest()
-			req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-				{Feature: metadata.CompactionFeature, MaxVersionLevel: update.level, UpgradeType: int8(update.change)},
-			}
-			if resp, err := req.RequestWith(t.Context(), c.client); err != nil || resp.ErrorCode != 0 {
-				t.Fatalf("%+v, %v", resp, err)
-			}
-			time.Sleep(3 * time.Second) // no event shows that a file is not written
-			for _, id := range c.Running() {
-				if _, err := c.Disk(id).Stat(path.Join(clustertest.LogDir, "t-0", "gregor.compaction")); (err == nil) != (update.level == 1) {
-					t.Errorf("level %d, the state of broker %d: %v", update.level, id, err)
-				}
-			}
-		}
-	})
 }

@@ -32,7 +32,7 @@ func (v *Verdict) needsPlaceholders() bool {
 	switch {
 	case v.ownFingerprint().hasPlaceholders:
 		return true
-	case d.ID >= 0 || d.KeepsMaps:
+	case d.ID >= 0:
 		return false
 	}
 	for _, old := range slices.Backward(v.of.history.all()) {

@@ -44,9 +44,6 @@ type Draft struct {
 	SkipsMapEntries bool
 	// CountsMapEntries says that the client counts them although it sends a text.
 	CountsMapEntries bool
-	// KeepsMaps says that a later leader may be of release 0.4.0, which does not find a schema that has placeholders for map entries.
-	// COMPAT(0.4)
-	KeepsMaps bool
 	// IgnoresReturnedRules says that the client is known not to apply the rules in the response.
 	IgnoresReturnedRules bool
 	// OmitsMigrations says that RuleSet is derived from that of the latest version, without its migration rules.

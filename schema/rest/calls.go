@@ -71,8 +71,7 @@ type call struct {
 	clientTraits
 	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
 	bySubjectOnly bool
-	// The leader sets keepsMaps, which is as in registry.Draft, and incomplete, which says why it has no copy of a partition.
-	keepsMaps  bool
+	// The leader sets incomplete, which says why it has no copy of a partition.
 	incomplete error
 }
 
@@ -270,7 +269,6 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	others, outdated := s.otherPartitions(ctx)
 	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // COMPAT(0.4): an older release rejects requests for other partitions.
 	c = new(*c)
-	c.keepsMaps = s.Image().LegacyCompaction() // COMPAT(0.4): no broker of 0.4.0 can join once that feature is raised.
 	if uncertain && errors.Is(outdated, errNoCopy) {
 		c.incomplete = outdated
 	}

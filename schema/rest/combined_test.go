@@ -207,11 +207,6 @@ func TestOnlyNewDescriptorsGetPlaceholders(t *testing.T) {
 		s.want(register+query, descriptor, 200, `"id":1`)
 		s.want(register+query, next, 200, `"id":2`)
 		s.want(register+query, text, 200, `"id":1`)
-
-		s = newSession(t)
-		c := &call{Method: "POST", Path: []string{"subjects", "s", "versions"}, Body: []byte(descriptor), keepsMaps: true}
-		s.api.dispatch(t.Context(), c, s.run)
-		s.want("GET /schemas/ids/1", "", 200, "map<", "!Placeholder")
 	}
 }
 

@@ -78,7 +78,7 @@ func (a *api) judge(ctx context.Context, r *request, draft drafter, then func(*r
 			return nil, err
 		}
 		d.Subject, d.Again, d.Time = r.aliased(s), r.Again, time.Now().UnixMilli()
-		d.MaxAvroBytes, d.SkipsMapEntries, d.KeepsMaps = maxAvroBytes, r.SkipsMapEntries, r.keepsMaps
+		d.MaxAvroBytes, d.SkipsMapEntries = maxAvroBytes, r.SkipsMapEntries
 		d.IgnoresReturnedRules, d.CountsMapEntries = r.IgnoresReturnedRules, r.CountsMapEntries
 		if err := r.permissions.requireReferences(s, d.Subject, d.References); err != nil {
 			return nil, err

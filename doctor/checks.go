@@ -18,7 +18,6 @@ var clusterChecks = []step{
 	{"The quorum", (*exam).checkQuorum},
 	{"The brokers' registrations", (*exam).checkBrokers},
 	{"The nodes", (*exam).askNodes},
-	{"The controllers' versions", (*exam).checkOlderControllers},
 	{"The brokers' settings", (*exam).checkBalancer},
 	{"The partitions", (*exam).checkPartitions},
 	{"The topic rules", (*exam).checkTopicRules},

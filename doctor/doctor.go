@@ -68,8 +68,6 @@ type Broker struct {
 	MayDescribeConfigs func(who auth.Requester, topic string) bool
 	// MayDescribeBrokerConfigs decides who sees the brokers' limits.
 	MayDescribeBrokerConfigs func(who auth.Requester) bool
-	// OlderNodes asks all running nodes, and returns those of release 0.7.0 or earlier.
-	OlderNodes func(context.Context) []int32
 	// Quorum is nil unless several controllers embed etcd.
 	Quorum       handler.Quorum
 	Partitions   *replication.Manager

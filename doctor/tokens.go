@@ -41,11 +41,6 @@ func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 			cure("Give the listeners the same %s, or audiences that do not overlap. %s", usergroup.ClaimSetting, guide)
 	}
 	if s.GroupsClaim != "" {
-		if older := e.img.NodesBefore08(); len(older) > 0 { // COMPAT(0.7)
-			e.report(diagnosis.Warning, "acl-groups", "ACLs for groups have no effect until all nodes run gregor 0.8.0 or later").
-				detail("%s is ignored on all nodes, so these ACLs neither allow nor deny.", usergroup.ClaimSetting).
-				cure("Upgrade %s. %s", numbered("node", older), guide)
-		}
 		return
 	}
 	if acls := e.img.ACLs().ForGroups(); len(acls) > 0 {
@@ -53,19 +48,5 @@ func (e *exam) checkGroupACLs(s secure.TokenStatus) {
 		e.report(warningIf(denies), "acl-groups", "ACLs for groups have no effect on the listener %s of node %d", s.Listener, e.NodeID).
 			detail("The cluster has %s for groups, but this listener reads no groups from its tokens.", text.Count(len(acls), "ACL")).
 			cure("Set %s, and restart the node. %s", usergroup.ClaimSetting, guide)
-	}
-}
-
-// checkOlderControllers finds older standby controllers. The metadata does not have their version, so they do not suspend the ACLs for
-// groups, but each of them authorizes the admin requests at its own listener. COMPAT(0.7)
-func (e *exam) checkOlderControllers(ctx context.Context) {
-	readsGroups := slices.ContainsFunc(e.Tokens(), func(s secure.TokenStatus) bool { return s.GroupsClaim != "" })
-	if !readsGroups || len(e.img.NodesBefore08()) > 0 { // checkGroupACLs reports those nodes
-		return
-	}
-	if older := e.OlderNodes(ctx); len(older) > 0 {
-		e.report(diagnosis.Warning, "acl-groups", "ACLs for groups have no effect on standby %s, because of a release before 0.8.0", numbered("controller", older)).
-			detail("A group's DENY does not stop admin requests at such a controller's listener. If that controller becomes active, these ACLs stop working on all nodes.").
-			cure("Upgrade %s. See docs/single-sign-on.md#permissions-for-groups", numbered("node", older))
 	}
 }

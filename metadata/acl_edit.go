@@ -24,7 +24,6 @@ type aclEdit struct {
 	byResource  smapEdit[ACLResource, *resourceACLs]
 	byPrincipal smapEdit[ACL, struct{}]
 	prefixes    map[prefixLength]int
-	split       int
 }
 
 func editACLs(s *ACLSet, token *editToken) *aclEdit {
@@ -32,7 +31,7 @@ func editACLs(s *ACLSet, token *editToken) *aclEdit {
 		s = &ACLSet{prefixes: map[prefixLength]int{}}
 		s.byResource.cmp, s.byPrincipal.cmp = ACLResource.compare, compareByPrincipal
 	}
-	return &aclEdit{editSmap(s.byResource, token), editSmap(s.byPrincipal, token), maps.Clone(s.prefixes), s.split}
+	return &aclEdit{editSmap(s.byResource, token), editSmap(s.byPrincipal, token), maps.Clone(s.prefixes)}
 }
 
 // setACLs replaces one part of the entries of a resource.
@@ -44,7 +43,7 @@ func (e *editor) setACLs(r ACLResource, number int, part aclPart) {
 	var before []aclEntry
 	if old, ok := a.byResource.get(r); ok {
 		maps.Copy(next.parts, old.parts)
-		a.count(r, old, -1)
+		a.count(r, -1)
 		before = old.entries
 	}
 	replaced := next.parts[number].entries
@@ -67,16 +66,13 @@ func (e *editor) setACLs(r ACLResource, number int, part aclPart) {
 		return
 	}
 	a.byResource.set(r, next)
-	a.count(r, next, 1)
+	a.count(r, 1)
 }
 
 func compareACLEntries(a, b aclEntry) int { return a.compare(b.ACLEntry) }
 
-// count adds a resource to the counters, or with -1 takes it out.
-func (a *aclEdit) count(r ACLResource, of *resourceACLs, sign int) {
-	if len(of.parts[0].entries) < len(of.entries) {
-		a.split += sign
-	}
+// count adds a resource to the counters of prefixes, or with -1 takes it out.
+func (a *aclEdit) count(r ACLResource, sign int) {
 	if r.Pattern == ACLPatternPrefixed {
 		a.prefixes[prefixLength{r.Type, len(r.Name)}] += sign
 	}
@@ -102,7 +98,7 @@ func (a *aclEdit) done() *ACLSet {
 	maps.DeleteFunc(a.prefixes, func(_ prefixLength, resources int) bool { return resources == 0 })
 	s := &ACLSet{
 		byResource: a.byResource.done(), byPrincipal: a.byPrincipal.done(),
-		prefixLengths: map[ACLResourceType][]int{}, prefixes: a.prefixes, split: a.split,
+		prefixLengths: map[ACLResourceType][]int{}, prefixes: a.prefixes,
 	}
 	for p := range s.prefixes {
 		s.prefixLengths[p.resourceType] = append(s.prefixLengths[p.resourceType], p.bytes)

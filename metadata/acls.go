@@ -20,8 +20,6 @@ type ACLSet struct {
 	prefixLengths map[ACLResourceType][]int
 	// prefixes counts the resources behind each of those lengths.
 	prefixes map[prefixLength]int
-	// split counts the resources that have another part than their first.
-	split int
 }
 
 // of returns the ACLs of a resource, nil if it has none.

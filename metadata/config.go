@@ -129,10 +129,6 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 			r.fail(kerr.InvalidConfig, err.Error())
 			return
 		}
-		if problem := img.schemaValidationProblem(old, next); problem != "" {
-			r.fail(kerr.InvalidConfig, problem)
-			return
-		}
 		if problem := img.changeRuleProblem(a.Resource.Name, env.Rules, old, next); problem != "" {
 			r.fail(kerr.PolicyViolation, problem)
 			return

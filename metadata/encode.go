@@ -28,8 +28,9 @@ type controllerRecord struct {
 	Listener string `json:"listener,omitempty"`
 	// TakesOffers says that a separate controller uses Listener only for brokers without liveRecord.Offers.
 	TakesOffers bool `json:"takesOffers,omitempty"`
-	// Release08 is as in liveRecord.
-	Release08 bool      `json:"release08,omitempty"`
+	// Release is as in liveRecord.
+	Release int `json:"release,omitempty"`
+	controllerAnnouncements
 	ACLLimits ACLLimits `json:"aclLimits,omitzero"`
 }
 
@@ -153,27 +154,17 @@ type liveRecord struct {
 	Offline map[textID][]int32 `json:"offline,omitempty"`
 	// Degraded is Broker.Reported.
 	Degraded degradedRecord `json:"degraded,omitzero"`
-	// Serves has the lowest and highest levels of the features that it serves. Earlier
-	// versions say nothing of it. It is here because only the broker itself writes this
-	// record: an earlier controller would leave it out of the registration. COMPAT(0.2)
+	// Serves has the lowest and highest levels of the features that it serves.
 	Serves map[string][2]int16 `json:"serves,omitempty"`
-	// Release08 says that the node runs release 0.8.0 or later.
-	Release08 bool `json:"release08,omitempty"`
+	// Release is that of the node. It is here because only the node itself writes this record: a controller drops the fields of a
+	// registration that it does not know.
+	Release int `json:"release,omitempty"`
+	brokerAnnouncements
 	// IgnoresGroups and ACLLimits are those of Liveness.
 	IgnoresGroups bool      `json:"ignoresGroups,omitempty"`
 	ACLLimits     ACLLimits `json:"aclLimits,omitzero"`
-	// ACLParts says that the broker reads all parts of a resource's ACLs, and not only the first.
-	ACLParts bool `json:"aclParts,omitempty"`
-	// Follows says that the broker knows links and shadows.
-	Follows bool `json:"follows,omitempty"`
-	// Tiers says that the broker knows tiered partitions.
-	Tiers bool `json:"tiers,omitempty"`
 	// Offers says that the broker opens the connections on which separate controllers call it.
 	Offers bool `json:"offers,omitempty"`
-	// DropsEpochZero says that the broker stores no leader epoch for a commit that names epoch 0 in a later epoch.
-	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
-	// ValidatesSchemas says that the broker knows the topic settings for schema validation.
-	ValidatesSchemas bool `json:"validatesSchemas,omitempty"`
 	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it. COMPAT(0.2)
 	Listener string `json:"listener,omitempty"`
 	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them. COMPAT(0.4)

@@ -107,7 +107,7 @@ func TestBrokersKnowFeatures(t *testing.T) {
 		return img
 	}
 	today := joined(formed(t, nil), 1, env.Features...)
-	first := joined(today, 2)
+	without := joined(today, 2)
 	between := joined(today, 2, metadata.FeatureRange{Name: "share.version", Max: 1})
 	for _, c := range []struct {
 		img     *metadata.Image
@@ -116,8 +116,7 @@ func TestBrokersKnowFeatures(t *testing.T) {
 		problem string
 	}{
 		{today, "share.version", 2, ""},
-		{first, "share.version", 2, "Invalid update version 2 for feature share.version. Broker 2 does not support this feature."},
-		{first, "transaction.version", 2, ""},
+		{without, "share.version", 2, "Invalid update version 2 for feature share.version. Broker 2 does not support this feature."},
 		{between, "share.version", 2, "Invalid update version 2 for feature share.version. Broker 2 only supports versions 0-1"},
 		{between, "share.version", 1, ""},
 	} {

@@ -37,7 +37,7 @@ func raiseFirstLeaderEpoch(img *Image, deletions []TopicDecision) []TopicDecisio
 		}
 	}
 	next := highest
-	if highest > 0 && img.brokersDropEpochZero() {
+	if highest > 0 {
 		next++
 	}
 	if next > img.firstLeaderEpoch {
@@ -45,15 +45,4 @@ func raiseFirstLeaderEpoch(img *Image, deletions []TopicDecision) []TopicDecisio
 		first.Commit = append(first.Commit, Change{Op: Op{Kind: OpPut, Key: keyFirstLeaderEpoch, Value: value}, Expect: Unchecked})
 	}
 	return deletions
-}
-
-// brokersDropEpochZero reports whether no running broker is of version 0.7 or earlier. Such a broker believes a committed
-// epoch 0, so epochs must not rise faster than in its version. COMPAT(0.7)
-func (i *Image) brokersDropEpochZero() bool {
-	for _, b := range i.regs {
-		if b.liveRev != 0 && !b.live.DropsEpochZero {
-			return false
-		}
-	}
-	return true
 }

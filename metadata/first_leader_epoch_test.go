@@ -3,22 +3,17 @@ package metadata
 import "testing"
 
 func TestFirstLeaderEpochAfterADeletion(t *testing.T) {
-	current := Liveness{}.record()
 	for name, c := range map[string]struct {
 		first, deleted int32
-		second         liveRecord
 		want           int32
 	}{
-		"above the deleted epoch":         {0, 3, current, 4},
-		"above an epoch without election": {4, 4, current, 5},
-		"never lower":                     {9, 3, current, 9},
-		"0 as on Kafka":                   {0, 0, current, 0},
-		"beside a broker of 0.7.0":        {0, 3, liveRecord{V: 1}, 3},
+		"above the deleted epoch":         {0, 3, 4},
+		"above an epoch without election": {4, 4, 5},
+		"never lower":                     {9, 3, 9},
+		"0 as on Kafka":                   {0, 0, 0},
 	} {
 		img := imageOf(t,
 			keyFirstLeaderEpoch, firstLeaderEpochRecord{V: 1, Epoch: c.first},
-			liveKey(1), current,
-			liveKey(2), c.second,
 			partKey(ID{1}, 0), partitionRecord{V: 1, LeaderEpoch: c.deleted, Replicas: []int32{1}},
 			topicKey("t"), topicRecord{V: 1, ID: textID{1}, Partitions: 1},
 		)

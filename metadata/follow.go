@@ -322,11 +322,6 @@ func (i *Image) LinkProblem(l Link) string {
 	if l.Cluster == i.ClusterID {
 		return "The source has this cluster's id. A cluster cannot follow itself, or one that it was imported from."
 	}
-	for _, b := range i.regs {
-		if b.liveRev != 0 && !b.live.Follows {
-			return fmt.Sprintf("Broker %d is of a version that cannot follow. Upgrade all nodes first.", b.id)
-		}
-	}
 	return ""
 }
 

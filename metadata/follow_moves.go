@@ -62,7 +62,7 @@ func (l *Link) Forwards() bool { return l != nil && l.Forward && l.State == Link
 // write to the others.
 func IsForwardable(topic string) bool { return !IsInternal(topic) && topic != SchemasTopic }
 
-// MigratesInSteps reports whether applications move over the link one at a time, which version 0.7 does not know. l may be nil. COMPAT(0.7)
+// MigratesInSteps reports whether applications move over the link one at a time. l may be nil.
 func (l *Link) MigratesInSteps() bool {
 	return l != nil && l.State != LinkOwn && (l.Forward || len(l.MovedGroups) > 0)
 }

@@ -109,7 +109,11 @@ func TestHeirsProveThatNothingIsLost(t *testing.T) {
 		}
 		process := metadata.ID{9}
 		commit(metadata.Register(img, metadata.Registration{ID: 1, Incarnation: process, PreviousEpoch: tc.epoch}))
-		commit([]metadata.Change{metadata.Live(img, 1, metadata.Liveness{Incarnation: process, Ready: true}, 1)})
+		live := metadata.Liveness{Incarnation: process, Ready: true}
+		for name, level := range img.Features() {
+			live.Serves = append(live.Serves, metadata.FeatureRange{Name: name, Max: level})
+		}
+		commit([]metadata.Change{metadata.Live(img, 1, live, 1)})
 		for range 10 {
 			if changes := metadata.Sweep(img, env); len(changes) > 0 {
 				commit(changes)

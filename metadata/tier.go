@@ -137,16 +137,6 @@ func (i *Image) Tier(topic ID, partition int32) *Tier {
 // Tiers yields all tier keys, sorted by topic id and partition. A key whose topic is not in the image belongs to a deleted topic.
 func (i *Image) Tiers() iter.Seq2[PartitionID, *Tier] { return i.tiers.all() }
 
-// hasTieredPartition says whether the bucket is part of any log.
-func (i *Image) hasTieredPartition() bool {
-	for id, k := range i.tiers.all() {
-		if k.Tiered && i.TopicByID(id.Topic) != nil {
-			return true
-		}
-	}
-	return false
-}
-
 func (e *editor) putTier(kv KV) error {
 	topic, n, err := parsePartKey(strings.TrimPrefix(kv.Key, prefixTier))
 	if err != nil {

@@ -1,10 +1,6 @@
 package metadata
 
-import (
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-)
+import "github.com/twmb/franz-go/pkg/kerr"
 
 // TierChange asks for the next tier key of one partition.
 type TierChange struct {
@@ -96,13 +92,6 @@ func (i *Image) checkTierChange(old *Tier, ch TierChange) error {
 	case !next.valid(), next.Folder != old.Folder, next.Series < old.Series,
 		next.Series == old.Series && (next.Start < old.Start || next.End < old.End):
 		return kerr.InvalidRequest
-	case next.Tiered && !old.Tiered:
-		// An older broker would take the records that it has deleted from its disk for expired. COMPAT(0.3)
-		for _, b := range i.regs {
-			if b.liveRev != 0 && !b.live.Tiers {
-				return fmt.Errorf("%w: broker %d runs a version without tiered storage", kerr.UnsupportedVersion, b.id)
-			}
-		}
 	}
 	return nil
 }

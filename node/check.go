@@ -43,9 +43,6 @@ func (n *Node) configure(o *Options) error {
 		return err
 	}
 	n.security.aclLimits = n.aclLimits(v)
-	if n.access != nil {
-		n.access.GroupsSuspended = n.security.groupsSuspended
-	}
 	if n.access != nil && o.LogLevel != nil {
 		n.access.Level = o.LogLevel.Level
 	}

@@ -26,8 +26,8 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 		MayDescribe: n.mayDescribe, Quorum: n.quorumServers(o.Config), Partitions: n.partitions, Groups: n.groups, Transactions: n.txns,
 		GroupLog: n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report, Applications: n.applications,
 		BucketProblems: n.prober().Problems, RelayProblem: func() string { return n.relay.Report().Problem }, Holds: n.holds().InCluster,
-		Progress: n.progress.InCluster, OlderNodes: n.controller.NodesWithoutForwarding,
-		Metrics: append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),
+		Progress: n.progress.InCluster,
+		Metrics:  append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),
 	}
 	return d
 }

@@ -32,7 +32,7 @@ func (n *Node) newFollow(o Options) {
 		},
 		Dial: n.network.DialContext, Authorizes: n.access != nil, SchemasTopic: rest.Topic, Now: o.Now, Log: n.log,
 		GroupsClaims:  n.security.groupsClaims(),
-		Authenticates: func() bool { return !listeners().LocalStrangers }, OlderNodes: n.controller.NodesWithoutForwarding, LocalGroup: n.cutover.LocalGroup,
+		Authenticates: func() bool { return !listeners().LocalStrangers }, LocalGroup: n.cutover.LocalGroup,
 	})
 }
 

@@ -1,8 +1,6 @@
 package node_test
 
 import (
-	"bytes"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -101,53 +99,28 @@ func TestGroupACLsNeedTheSetting(t *testing.T) {
 	})
 }
 
-// replaceInStore edits the value of a key of the metadata.
-func replaceInStore(t *testing.T, n *clustertest.Node, key, old, next string) {
-	t.Helper()
-	kvs, _, err := n.Store.Get(t.Context(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put := metadata.Op{Kind: metadata.OpPut, Key: key, Value: bytes.Replace(kvs[0].Value, []byte(old), []byte(next), 1), Lease: kvs[0].Lease}
-	if _, err := n.Store.Txn(t.Context(), metadata.Txn{Then: []metadata.Op{put}}); err != nil {
-		t.Fatal(err)
-	}
-	synctest.Wait()
-}
-
-func TestGroupACLsAndShortenWaitForOlderNodes(t *testing.T) {
+func TestOlderNodeDoesNotLiftAGroupsDeny(t *testing.T) {
 	issuer := startIssuer(t)
-	for _, key := range []string{"brokers/live/1", "controller"} {
+	for key, record := range map[string]string{"brokers/live/3": `{"v":1,"ready":true}`, "controller": `{"v":1,"id":3}`} {
 		clustertest.RunCase(t, key, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			g := issuer.startForMember(t, c, "create.acls=Allow Group:team Read Topic:LITERAL:t")
+			g := issuer.startForMember(t, c, "create.acls=Allow User:* Read Topic:LITERAL:t;Deny Group:guests Read Topic:LITERAL:t")
 			mayFetch := fetchSession(g)
-			rule := metadata.ConfigAlteration{
-				Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}, Ops: []metadata.ConfigOp{{Key: "topic.rule.r", Value: new("topics:t deny:shorten")}},
+			put := metadata.Op{Kind: metadata.OpPut, Key: key, Value: []byte(record)}
+			if _, err := g.node.Store.Txn(t.Context(), metadata.Txn{Then: []metadata.Op{put}}); err != nil {
+				t.Fatal(err)
 			}
-			expect := func(upgraded bool) {
-				t.Helper()
-				result := g.node.Controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{rule}, true)[0]
-				if allowed := mayFetch(); allowed != upgraded || (result.Err == nil) != upgraded {
-					t.Errorf("the fetch is allowed: %t; the rule: %+v", allowed, result)
+			synctest.Wait()
+			if older := g.node.Controller.Image().IncompatibleNodes(); !slices.Equal(older, []int32{3}) {
+				t.Fatalf("the older nodes are %v", older)
+			}
+			for group, want := range map[string]bool{"guests": false, "team": true} {
+				presentToken(g.Client, issuer.member(group))
+				if got := mayFetch(); got != want {
+					t.Errorf("in the group %s, the fetch is allowed: %t", group, got)
 				}
 			}
-			expect(true)
-			replaceInStore(t, g.node, key, "release08", "unknown")
-			expect(false)
-			awaitFinding(g.node, "no effect until all nodes", "Upgrade node 1")
-			replaceInStore(t, g.node, key, "unknown", "release08")
-			expect(true)
 		})
 	}
-}
-
-func TestDoctorNamesAStandbyControllerThatIgnoresGroupACLs(t *testing.T) {
-	issuer := startIssuer(t)
-	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := issuer.startBroker(t, c, withGroups...)
-		n.Parts().Doctor.OlderNodes = func(context.Context) []int32 { return []int32{3} }
-		awaitFinding(n, "no effect on standby controller 3", "Upgrade node 3")
-	})
 }
 
 func TestGroupACLsHoldAtTheRegistrysLeader(t *testing.T) {

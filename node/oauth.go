@@ -23,12 +23,6 @@ func readsGroups(v *config.Values) bool {
 	return false
 }
 
-// groupsSuspended is access.Authorizer's GroupsSuspended.
-func (s *security) groupsSuspended() bool {
-	img := s.loadedImage()
-	return img == nil || len(img.NodesBefore08()) > 0 // COMPAT(0.7)
-}
-
 // groupsClaims returns the claim with the groups for each listener with OAUTHBEARER, or "" for a listener that reads none.
 func (s *security) groupsClaims() (claims []string) {
 	for _, status := range s.watcher.TokenStatuses() {

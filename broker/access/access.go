@@ -32,8 +32,6 @@ type Authorizer struct {
 	// Level is the lowest level that the log outputs, or nil if the log reports that itself.
 	// Without Level, each request would write lines that are then discarded.
 	Level func() zerolog.Level
-	// GroupsSuspended reports whether ACLs for groups are without effect, because another node would ignore them. It may be nil.
-	GroupsSuspended func() bool
 	// ownLevel is the audit log's level, nil while it follows the log's.
 	ownLevel atomic.Pointer[zerolog.Level]
 
@@ -85,14 +83,6 @@ type Client struct {
 // ClientOf prepares a requester for decisions.
 func ClientOf(who auth.Requester) Client {
 	return Client{Principal: who.Principal.String(), Host: who.Address.WithZone(""), Groups: who.Groups}
-}
-
-// groupsOf returns the groups of a client that count at the moment.
-func (a *Authorizer) groupsOf(c Client) auth.Groups {
-	if !c.Groups.IsZero() && a.GroupsSuspended != nil && a.GroupsSuspended() {
-		return auth.Groups{}
-	}
-	return c.Groups
 }
 
 // ClusterAction is the right that makes a client a node of the cluster.
@@ -155,7 +145,7 @@ func (a *Authorizer) decide(c Client, q Question) Decision {
 	if a.superUsers[c.Principal] {
 		return Decision{Allowed: true, rule: superUserRule}
 	}
-	asked := metadata.ACLQuestion{Principal: c.Principal, Groups: a.groupsOf(c), Host: c.Host, Operation: q.Operation, Type: q.Type, Name: q.Name}
+	asked := metadata.ACLQuestion{Principal: c.Principal, Groups: c.Groups, Host: c.Host, Operation: q.Operation, Type: q.Type, Name: q.Name}
 	if q.Anywhere {
 		// There is always a name without entries, unless the wildcard has some.
 		// No other entries are about the empty name.

@@ -20,9 +20,6 @@ const maxKeptDecisions = 64
 
 // Begin starts a request. The memory of the last one is used again, unless that request was large.
 func (i *Inquiry) Begin(a *Authorizer, c Client) {
-	if a != nil {
-		c.Groups = a.groupsOf(c) // a fetch session reuses its decisions for as long as Client stays equal
-	}
 	i.Authorizer, i.Client = a, c
 	if i.asked == nil {
 		i.asked = map[Question]cachedDecision{}

@@ -31,11 +31,10 @@ func (a *Authorizer) ForeseeSubject(c Client, operation metadata.ACLOperation, s
 		return Decision{Allowed: true, rule: superUserRule}
 	}
 	acls := a.acls()
-	groups := a.groupsOf(c)
 	var allowedBy *metadata.ACL
 	found := false
 	for _, name := range [...]string{SchemasTopic, SubjectPrefix + subject} {
-		verdict := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Groups: groups, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
+		verdict := acls.Decide(metadata.ACLQuestion{Principal: c.Principal, Groups: c.Groups, Host: c.Host, Operation: operation, Type: metadata.ACLTopic, Name: name})
 		found = found || verdict.Found
 		if verdict.Allowed() {
 			allowedBy = verdict.Rule
@@ -63,7 +62,7 @@ func (a *Authorizer) DistinguishesSubjects(c Client) bool {
 func (a *Authorizer) AllowsSomeSubject(c Client, operation metadata.ACLOperation) bool {
 	names := a.subjectNames()
 	allows := func(subject string) bool { return a.ForeseeSubject(c, operation, subject).Allowed }
-	for group := range a.groupsOf(c).Principals() {
+	for group := range c.Groups.Principals() {
 		if slices.ContainsFunc(names[group], allows) {
 			return true
 		}

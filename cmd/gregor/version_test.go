@@ -1,10 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/textfile"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 func TestVersionOfModule(t *testing.T) {
@@ -23,5 +25,11 @@ func TestChartHasTheNextVersion(t *testing.T) {
 	chart, err := textfile.Read("../../charts/gregor/Chart.yaml")
 	if err != nil || !strings.Contains(chart, "\nversion: "+nextVersion+"\n") {
 		t.Errorf("Chart.yaml should have version %s: %v", nextVersion, err)
+	}
+}
+
+func TestNodesAnnounceTheReleaseOfTheVersion(t *testing.T) {
+	if want := fmt.Sprintf("0.%d.", metadata.Release); !strings.HasPrefix(nextVersion, want) {
+		t.Errorf("nextVersion is %s, but metadata.Release stands for %sx", nextVersion, want)
 	}
 }

@@ -19,7 +19,7 @@ func forGroups(acls []metadata.ACL) []metadata.ACL {
 
 // ignoresGroups reports whether this broker accepts OAuth tokens without applying the ACLs of their groups.
 func (s *Service) ignoresGroups() bool {
-	return slices.Contains(s.o.GroupsClaims, "") || len(s.o.GroupsClaims) > 0 && len(s.o.Cluster.Image().NodesBefore08()) > 0 // COMPAT(0.7)
+	return slices.Contains(s.o.GroupsClaims, "")
 }
 
 // groupsClaims returns the distinct claims from which this broker reads groups.
@@ -66,7 +66,7 @@ func (s *Service) ignoredDenials(in *inspection) string {
 		return ""
 	}
 	return fmt.Sprintf("The source's DENY ACLs for %s have NO effect here, so the members can use what their other ACLs allow. "+
-		"To enforce these ACLs, run gregor 0.8.0 or later with %s on all nodes.", principalsOf(denials), usergroup.ClaimSetting)
+		"To enforce these ACLs, set %s on all nodes.", principalsOf(denials), usergroup.ClaimSetting)
 }
 
 // groupsRisk finds a reason why one of the source's ACLs for groups could apply to other clients on this broker than at the source.

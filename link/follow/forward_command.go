@@ -72,22 +72,8 @@ func checkRiskNames(forward bool, accepted []string) error {
 	return nil
 }
 
-// checkVersions fails while a node would ignore the link's forwarding and moved groups, or drop them when it changes the link.
-func (s *Service) checkVersions(ctx context.Context) error {
-	if s.o.OlderNodes == nil {
-		return nil
-	}
-	if older := s.o.OlderNodes(ctx); len(older) > 0 {
-		return reject(kerr.PolicyViolation, "Forwarding and moving groups need gregor 0.8.0 or later on all nodes. Upgrade these nodes first: %v", older)
-	}
-	return nil
-}
-
 // checkForwarding fails if the link must not forward. A dry run gets the risks as a warning instead, so that it shows everything at once.
 func (s *Service) checkForwarding(ctx context.Context, link *metadata.Link, from *source.Source, in *inspection, dryRun bool) (warnings []string, _ error) {
-	if err := s.checkVersions(ctx); err != nil {
-		return nil, err
-	}
 	img := s.o.Cluster.Image()
 	risks, err := s.risksOfBrokers(ctx, img, link)
 	if err != nil {

@@ -59,7 +59,7 @@ func (s *Service) MoveGroup(ctx context.Context, name string, r MoveGroupRequest
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkMovable(ctx, link, r); err != nil {
+	if err := s.checkMovable(link, r); err != nil {
 		return nil, err
 	}
 	access := *link
@@ -90,7 +90,7 @@ func (s *Service) MoveGroup(ctx context.Context, name string, r MoveGroupRequest
 	return plan.result(), nil
 }
 
-func (s *Service) checkMovable(ctx context.Context, link *metadata.Link, r MoveGroupRequest) error {
+func (s *Service) checkMovable(link *metadata.Link, r MoveGroupRequest) error {
 	if err := checkBeforeCutover(link); err != nil {
 		return err
 	}
@@ -102,10 +102,8 @@ func (s *Service) checkMovable(ctx context.Context, link *metadata.Link, r MoveG
 			"To change that, remove the link and add it again, which copies all records again.", link.Groups)
 	case strings.HasPrefix(r.Group, metadata.TrialPrefix):
 		return reject(kerr.InvalidRequest, "Groups whose name begins with %q always belong to this cluster.", metadata.TrialPrefix)
-	case r.Back:
-		return nil
 	}
-	return s.checkVersions(ctx)
+	return nil
 }
 
 func (m *groupMove) run(ctx context.Context, way direction) (*movePlan, error) {

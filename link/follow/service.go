@@ -53,8 +53,6 @@ type Options struct {
 	GroupsClaims []string
 	// Authenticates reports whether all client listeners require authentication. Nil stands for false.
 	Authenticates func() bool
-	// OlderNodes lists the nodes that know neither forwarding nor moved groups. Nil stands for none.
-	OlderNodes func(ctx context.Context) []int32
 	// LocalGroup asks this cluster's coordinator for a group. If it is nil, groups cannot move before the cutover.
 	LocalGroup func(ctx context.Context, name string) (LocalGroup, error)
 	// SchemasTopic is compacted even if the source does not tell its settings.

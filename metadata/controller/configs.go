@@ -30,10 +30,6 @@ func (c *Controller) AlterConfigs(ctx context.Context, alterations []metadata.Co
 	if len(byResource) > 0 && c.CatchUp(ctx) == nil {
 		byResource = c.rejectedConfigs(alterations) // they may need a change that was just made through another node
 	}
-	ruleOps := topicRuleOps(alterations)
-	if problem := c.mixedVersionProblem(ctx, ruleOps); problem != "" {
-		byResource[allBrokers] = metadata.ConfigResult{Resource: allBrokers, Err: kerr.InvalidRequest, Message: problem}
-	}
 	rest := slices.DeleteFunc(slices.Clone(alterations), func(a metadata.ConfigAlteration) bool { return byResource[a.Resource].Err != nil })
 	if len(rest) > 0 {
 		decided, err := opAlterConfigs.do(ctx, c, alterConfigsArgs{rest, validateOnly, true})
@@ -45,7 +41,7 @@ func (c *Controller) AlterConfigs(ctx context.Context, alterations []metadata.Co
 			byResource[r.Resource] = r
 		}
 	}
-	if len(ruleOps) > 0 && byResource[allBrokers].Err == nil && !validateOnly {
+	if altersTopicRules(alterations) && byResource[allBrokers].Err == nil && !validateOnly {
 		c.AwaitApplied(ctx, c.Image().ChangedAt()) // each leader checks purges against its own image
 	}
 	for _, a := range alterations {

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -83,15 +82,3 @@ func (c *Controller) SyncAccess(ctx context.Context, link string, source metadat
 var opSyncAccess = define("SyncAccess", func(s state, a syncAccessArgs) ([]metadata.Outcome, []metadata.Plan) {
 	return outcomeOf(metadata.SyncAccess(s.img, a.Link, a.Source))
 }, same)
-
-// forwardsCall is unknown to the releases that know neither a link's forwarding nor its moved groups.
-var forwardsCall = rpc.Define[struct{}, bool]("ForwardsOverLinks")
-
-// NodesWithoutForwarding lists the running brokers and controllers of version 0.7 or earlier. Unlike Image.NodesBefore08, it also
-// finds a standby controller, which would drop the link's new fields once it is active. COMPAT(0.7)
-func (c *Controller) NodesWithoutForwarding(ctx context.Context) []int32 {
-	if c.opts.Call == nil {
-		return nil
-	}
-	return c.nodesWithout(ctx, forwardsCall)
-}

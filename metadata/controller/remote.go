@@ -187,11 +187,10 @@ func (c *Controller) handleCalls() {
 	for _, handle := range handlers {
 		handle(c)
 	}
-	forwardsCall.Handle(c.calls, rpc.Infallible(func(context.Context, struct{}) bool { return true }))
 	appliedCall.Handle(c.calls, c.handleApplied)
 	decidingCall.Handle(c.calls, c.handleDeciding)
 	logEndsCall.Handle(c.calls, c.handleLogEnds)
-	enforcesRulesCall.Handle(c.calls, rpc.Infallible(func(context.Context, struct{}) bool { return true }))
+	c.handleCallsOfPreviousRelease()
 }
 
 func (d *definition[A, R]) handle(c *Controller) {

@@ -1,0 +1,36 @@
+package metadata
+
+// This file has what nodes of release 0.8.0 must hear from this release, because they know no release number. The two calls in
+// controller/previous_release.go belong to it. compat-tests/upgrade shows what happens without them. COMPAT(0.8)
+
+// brokerAnnouncements are part of a broker's liveness record.
+type brokerAnnouncements struct {
+	// Without Release08, nodes of 0.8.0 suspend all ACLs for groups, including DENY. They also reject deny:shorten, and keep the broker
+	// fenced if a link forwards.
+	Release08 bool `json:"release08,omitempty"`
+	// Without these, the broker stays fenced in a cluster with large ACLs, a link or tiered topics.
+	ACLParts bool `json:"aclParts,omitempty"`
+	Follows  bool `json:"follows,omitempty"`
+	Tiers    bool `json:"tiers,omitempty"`
+	// Without DropsEpochZero, a new topic may repeat the leader epoch of a deleted topic.
+	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
+	// Without ValidatesSchemas, the settings for schema validation are rejected.
+	ValidatesSchemas bool `json:"validatesSchemas,omitempty"`
+}
+
+var announcedByBrokers = brokerAnnouncements{Release08: true, ACLParts: true, Follows: true, Tiers: true, DropsEpochZero: true, ValidatesSchemas: true}
+
+// controllerAnnouncements are part of the active controller's record.
+type controllerAnnouncements struct {
+	Release08 bool `json:"release08,omitempty"`
+}
+
+var announcedByControllers = controllerAnnouncements{Release08: true}
+
+// unnumberedRelease is the release of a node whose record has no number. All releases before 0.8.0 count as 0.
+func unnumberedRelease(release08 bool) int {
+	if release08 {
+		return 8
+	}
+	return 0
+}

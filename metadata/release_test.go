@@ -1,0 +1,39 @@
+package metadata
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+)
+
+func TestIncompatibleNodes(t *testing.T) {
+	for release, want := range map[int][]int32{0: {1, 2}, Release - 2: {1, 2}, Release - 1: nil, Release: nil, Release + 1: nil, Release + 2: {1, 2}} {
+		img, err := FromKVs([]KV{
+			{Key: liveKey(1), Value: encode(liveRecord{V: 1, Release: release}), CreateRevision: 1, ModRevision: 1},
+			{Key: keyController, Value: encode(controllerRecord{V: 1, ID: 2, Release: release}), CreateRevision: 1, ModRevision: 1},
+		}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := img.IncompatibleNodes(); !slices.Equal(got, want) {
+			t.Errorf("release %d: got %v, want %v", release, got, want)
+		}
+	}
+}
+
+func TestRecordsHaveWhatThePreviousReleaseReads(t *testing.T) {
+	for value, flags := range map[string][]string{
+		string(Live(Empty(), 1, Liveness{}, 0).Value):  {"release08", "aclParts", "follows", "tiers", "offers", "dropsEpochZero", "validatesSchemas"},
+		string(Candidate{}.Elect(Empty(), 0)[0].Value): {"release08", "takesOffers"},
+	} {
+		var fields map[string]any
+		if err := json.Unmarshal([]byte(value), &fields); err != nil || fields["release"] != float64(Release) {
+			t.Errorf("%s has no release: %v", value, err)
+		}
+		for _, flag := range flags {
+			if announced, _ := fields[flag].(bool); !announced {
+				t.Errorf("%s lacks %s", value, flag)
+			}
+		}
+	}
+}

@@ -49,7 +49,7 @@ type Point struct {
 	Unfinished   int64 `json:"unfinished,omitempty"`
 	UnfinishedMs int64 `json:"unfinishedMs,omitempty"`
 	// MovesOffsets lets a restore move committed offsets across its gaps. A restore point of release 0.4.0 brings them back as stored.
-	// COMPAT(0.4)
+	// STORED(0.4)
 	MovesOffsets bool `json:"movesOffsets,omitempty"`
 	// Secrets are the settings that Metadata lacks.
 	Secrets []Secrets `json:"secrets,omitempty"`
@@ -67,7 +67,7 @@ type Cut struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 	// Epoch is the leader epoch of the record before End. It is nil if the cut needs no bundle, and in the cuts of release 0.4.0.
-	// COMPAT(0.4)
+	// STORED(0.4)
 	Epoch *int32 `json:"epoch,omitempty"`
 	// Origin is that of the log's compaction state. A built log gets it, because replicas with different origins start over.
 	Origin int64 `json:"origin,omitempty"`

@@ -121,7 +121,7 @@ func (r *Restorer) lacksRecords(l *storage.Log, c Cut) bool {
 }
 
 // lastKnownEpoch returns the leader epoch of the record before an offset of a cut, or -1. That offset is the end of the cut, unless
-// release 0.4.0 has written a cut that needs bundles. COMPAT(0.4)
+// release 0.4.0 has written a cut that needs bundles. STORED(0.4)
 func (p *Point) lastKnownEpoch(c Cut) (end int64, epoch int32) {
 	if c.Epoch != nil {
 		return c.End, *c.Epoch

@@ -226,7 +226,7 @@ func describeUndelete(img *metadata.Image, p *Point, req UndeleteRequest, lives 
 			lacking += max(c.Latest-c.End, 0)
 		}
 		done.Missing = []string{"remote.backup.enable was not set, so the restore point lacks the records that were not tiered yet"}
-		if lacking > 0 { // COMPAT(0.4): a restore point of release 0.4.0 does not know the log ends
+		if lacking > 0 { // STORED(0.4): a restore point of release 0.4.0 does not know the log ends
 			done.Missing[0] += fmt.Sprintf(" (%d offsets)", lacking)
 		}
 	}

@@ -29,7 +29,7 @@ func (i *Image) BrokersUse(listener string, asking int32) bool {
 }
 
 // BrokersGoingBy lists the registered brokers that are no controllers and show a distinguished name to
-// controllers. A registration that an import or an earlier version wrote may be of any name. COMPAT(0.2)
+// controllers. A registration that an import or an earlier version wrote may be of any name. STORED(0.2)
 func (i *Image) BrokersGoingBy(name string) (ids []int32) {
 	for _, b := range i.regs {
 		if b.regRevision == 0 || i.Controller(b.id) != nil {

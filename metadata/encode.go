@@ -98,7 +98,7 @@ type regRecord struct {
 	Incarnation textID           `json:"incarnation"`
 	Rack        string           `json:"rack,omitempty"`
 	Endpoints   []endpointRecord `json:"endpoints,omitempty"`
-	// Certificate is nil where an earlier version wrote the record; see Registration. COMPAT(0.2)
+	// Certificate is nil where an earlier version wrote the record; see Registration. STORED(0.2)
 	Certificate *string `json:"certificate,omitempty"`
 	// PreviousEpoch is the broker epoch in the marker of a clean shutdown:
 	// the proof that no acknowledged record of that epoch was lost.

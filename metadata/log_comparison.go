@@ -23,7 +23,7 @@ var (
 )
 
 // aheadOf is the one comparison of two logs: by the epoch of the last record, then by the end
-// offset. A log that an earlier version left without an epoch counts by its offset alone. COMPAT(0.3)
+// offset. A log that an earlier version left without an epoch counts by its offset alone. STORED(0.3)
 func (e LogEnd) aheadOf(other LogEnd) bool {
 	if e.Epoch == other.Epoch || min(e.Epoch, other.Epoch) < 0 && e.Offset != other.Offset {
 		return e.Offset > other.Offset

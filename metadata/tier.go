@@ -35,11 +35,11 @@ type Tier struct {
 	Oldest int64 `json:"oldest,omitempty"`
 	Newest int64 `json:"newest,omitempty"`
 	// The objects have no batch that ends at or below OldestStart. Erased is when the leader found Start above it, in ms, or 0. Nodes
-	// of version 0.4 drop both fields, and the leader then reads the oldest object once more. COMPAT(0.4)
+	// of version 0.4 drop both fields, and the leader then reads the oldest object once more. STORED(0.4)
 	OldestStart int64 `json:"oldestStart,omitempty"`
 	Erased      int64 `json:"erased,omitempty"`
 	// MaxTimestamp is at least 1, and at least the greatest timestamp of all objects. It is 0 if a node of version 0.4 has dropped it.
-	// COMPAT(0.4)
+	// STORED(0.4)
 	MaxTimestamp int64 `json:"maxTimestamp,omitempty"`
 	// Damaged says that the bucket may have lost objects of a tiered partition, and that the leader has yet to find out which, or to
 	// copy again what its disk has of them. No replica deletes its files meanwhile.

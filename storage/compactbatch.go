@@ -152,7 +152,7 @@ func (f *batchFilter) setsHorizons() bool {
 	return !f.limits.followsRules && f.cfg.DeleteRetentionMs <= math.MaxInt64-f.limits.nowMs
 }
 
-// hasHorizon ignores a negative delete horizon, which older releases stored when the sum with delete.retention.ms overflowed. COMPAT(0.4)
+// hasHorizon ignores a negative delete horizon, which older releases stored when the sum with delete.retention.ms overflowed. STORED(0.4)
 func hasHorizon(b protocol.Batch) bool { return b.HasDeleteHorizon() && b.BaseTimestamp() >= 0 }
 
 func (f *batchFilter) judge(b protocol.Batch) batchFate {

@@ -142,7 +142,7 @@ func (s *saslSettings) fixedTexts(v *config.Values, listener string) map[string]
 }
 
 // changedKey names a setting that next would change without effect, "" if there is none. A value
-// that an earlier version stored may stay or be deleted. s may be nil. COMPAT(0.2)
+// that an earlier version stored may stay or be deleted. s may be nil. STORED(0.2)
 func (s *saslSettings) changedKey(next *config.Values, listener string) string {
 	if s == nil {
 		return ""

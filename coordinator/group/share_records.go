@@ -129,7 +129,7 @@ func loadedSharePartitions(v *records.ShareGroupStatePartitionMetadataValue) sha
 	}
 	p := sharePartitions{making: loaded(v.InitializingTopics), made: loaded(v.InitializedTopics), deleting: map[assignor.TopicID]string{}}
 	for _, t := range v.DeletingTopics {
-		// Earlier releases created states without finishing an interrupted deletion. Those are in use. COMPAT(0.3)
+		// Earlier releases created states without finishing an interrupted deletion. Those are in use. STORED(0.3)
 		if p.nameOf(t.TopicID) == "" {
 			p.deleting[t.TopicID] = t.TopicName
 		}

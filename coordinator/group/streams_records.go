@@ -130,7 +130,7 @@ func (g *streamsGroup) replay(key streams.Key, value []byte) error {
 }
 
 // streamsState reads a member's state in either numbering. Kafka counts those of Streams members from 1.
-// We count from 0, and go on so, because nodes of an earlier version may read the record. COMPAT(0.2)
+// We count from 0, and go on so, because the stored records of earlier versions do. STORED(0.2)
 func streamsState(stored int8, revoking taskRoles) memberState {
 	switch {
 	case len(revoking) > 0:

@@ -29,7 +29,7 @@ func (s *Shard) SetEpochs(leader, recovery int32) { s.leaderEpoch, s.recoveryEpo
 func (s *Shard) assumeRecoveryEpoch() {
 	switch {
 	case s.recoveryEpoch > 0:
-	case s.leaderEpoch != noEpoch: // COMPAT(0.4): a controller of an older release does not store the recovery epoch
+	case s.leaderEpoch != noEpoch: // STORED(0.4): a controller of an older release does not store the recovery epoch
 		s.recoveryEpoch = s.leaderEpoch
 	default: // SetEpochs is optional
 		for _, tx := range s.ids {

@@ -84,7 +84,7 @@ type transaction struct {
 	receipts []Receipt
 	earlier  earlierReceipts
 	// marked has the latest receipt for each partition among all records that the shard has read. It serves
-	// where earlier is incomplete, as in the records of older releases. COMPAT(0.4)
+	// where earlier is incomplete, as in the records of older releases. STORED(0.4)
 	marked map[LogID]Position
 	// formerIDs are the last producer ids before the present one, as far as the log has them.
 	formerIDs []int64

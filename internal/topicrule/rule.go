@@ -69,7 +69,7 @@ func (r *Rule) Denies(action Action) bool { return slices.Contains(r.deny, actio
 type Set []*Rule
 
 // Stored returns the rules among the settings of all brokers. It leaves out what cannot be parsed, because older releases store any text.
-// COMPAT(0.6)
+// STORED(0.6)
 func Stored(settings map[string]string) (rules Set) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if !IsKey(key) {

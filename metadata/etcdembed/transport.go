@@ -186,7 +186,7 @@ func transportAt(v reflect.Value, path string) *http.Transport {
 }
 
 // removeKeyCopies deletes the files that earlier versions wrote for etcd's own TLS. One has the
-// node's private key, unencrypted. COMPAT(0.2)
+// node's private key, unencrypted. STORED(0.2)
 func removeKeyCopies(dir string) error {
 	for _, name := range []string{"node.pem", "authorities.pem"} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {

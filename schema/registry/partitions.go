@@ -49,7 +49,7 @@ func (s *State) inAnyPartition(find func(*State) *Version) *Version {
 }
 
 // referenced finds the target of a reference of a version, or of a draft if from is nil. An older release may have used the place
-// again in partition 0, which a version of another partition cannot mean. COMPAT(0.4)
+// again in partition 0, which a version of another partition cannot mean. STORED(0.4)
 func (s *State) referenced(to place, from *Version) *Version {
 	if from != nil && slices.ContainsFunc(s.others, func(p *State) bool { return p.at(from.place()) == from }) {
 		for _, p := range s.others {

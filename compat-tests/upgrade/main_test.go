@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 // home returns a new directory, also when a test is repeated.
 func home(t *testing.T, name string) string {
 	t.Helper()
-	dir, err := os.MkdirTemp(world.Dir, t.Name()+"-"+name+"-")
+	dir, err := os.MkdirTemp(world.Dir, t.Name()+"-"+name+"-") //nolint:usetesting // -keep leaves the files of the run
 	must(t, err)
 	return dir
 }

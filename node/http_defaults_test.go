@@ -67,6 +67,12 @@ func TestBothHTTPPortsResistDNSRebinding(t *testing.T) {
 				{"host.docker.internal:1", nil, true},
 				{foreign, nil, bound == "0.0.0.0"},
 				{foreign, []string{"X-Forwarded-For", "192.0.2.7", "X-Forwarded-Host", "localhost"}, bound == "0.0.0.0"},
+				{foreign, []string{"Accept-Language", "*", "Sec-Fetch-Mode", "cors"}, bound == "0.0.0.0"}, // fetch of Node.js
+				{"localhost:1", []string{"Accept-Language", "en-US"}, true},
+				{foreign, []string{"Accept-Language", "en-US"}, false},
+				{foreign, []string{"Accept-Language", "", "User-Agent", "curl/8.5.0"}, false},
+				{foreign, []string{"Accept-Language", "*", "Sec-Fetch-Mode", "cors", "Sec-Fetch-Site", "same-origin"}, false},
+				{foreign, []string{"Accept-Language", "en-US", "Authorization", alice}, true},
 				{foreign, []string{"Origin", "http://" + foreign}, false},
 				{foreign, []string{"Origin", "http://" + foreign, "X-Forwarded-For", "192.0.2.7"}, false},
 				{foreign, []string{"Origin", "http://" + foreign, "Authorization", "junk"}, false},

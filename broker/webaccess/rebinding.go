@@ -31,11 +31,22 @@ func OnLoopbackPort(r *http.Request) bool { return r.Context().Value(loopbackPor
 // MayBeRebound reports whether a request may come from a page of another site that has pointed its own name at this machine
 // (DNS rebinding). Authenticate serves such a request only with valid credentials.
 //
-// The clients of a port on loopback need no public host name. Those of other ports do, so there only the header Origin, which
-// browsers send with each change, reveals a page. The headers of a proxy make no difference, because a page can add them.
+// The clients of a port on loopback need no public host name. Those of other ports do, so there the check applies only to browsers.
+// The headers of a proxy make no difference, because a page can add them.
 func MayBeRebound(r *http.Request) bool {
 	if r.Host == "" || auth.OwnHost(r.Host) { // a load balancer's check may name no host, but a browser always does
 		return false
 	}
-	return OnLoopbackPort(r) || r.Header.Get("Origin") != ""
+	return OnLoopbackPort(r) || fromBrowser(r.Header)
+}
+
+// fromBrowser relies on the two headers that a page cannot remove: browsers send Origin with each change, and Accept-Language with
+// every request. A page can empty the latter, and in Firefox it can replace User-Agent.
+//
+// The fetch function of Node.js sends Accept-Language too, with Sec-Fetch-Mode but without Sec-Fetch-Site. A browser sends both of these
+// or neither, and a page can set neither.
+func fromBrowser(h http.Header) bool {
+	has := func(name string) bool { return len(h.Values(name)) > 0 }
+	nodeJS := has("Sec-Fetch-Mode") && !has("Sec-Fetch-Site")
+	return has("Origin") || has("Accept-Language") && !nodeJS
 }

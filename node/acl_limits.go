@@ -44,11 +44,15 @@ func (s *security) takeEarlyACLs(kvs []metadata.KV) error {
 	return nil
 }
 
-// watchACLs stops a node whose limits the controller did not know when it changed the ACLs or admitted a broker.
-func (n *Node) watchACLs() {
-	if n.access == nil && n.image().ACLs().Len() > 0 {
+// warnOfUnenforcedACLs reminds the operator of an empty authorizer.class.name. Without that line, the node would not have joined.
+func (n *Node) warnOfUnenforcedACLs(joined *metadata.Image) {
+	if n.access == nil && joined.ACLs().Len() > 0 {
 		n.log.Warn().Msg("the cluster has ACLs, but this node allows all requests, because authorizer.class.name is empty")
 	}
+}
+
+// watchACLs stops a node whose limits the controller did not know when it changed the ACLs or admitted a broker.
+func (n *Node) watchACLs() {
 	var exceeded error
 	if n.controller.Await(n.ctx, func(img *metadata.Image) bool {
 		exceeded = n.security.aclLimits.Check(img)

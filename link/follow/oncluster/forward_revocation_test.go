@@ -77,9 +77,9 @@ func TestResumedLinkForwardsNothingByEarlierACLs(t *testing.T) {
 
 			f.roundTrip.Store(int64(slowRoundTrip))
 			f.lookNow()
-			time.Sleep(tc.lookFor)
+			time.Sleep(tc.lookFor) // sets how far the slow comparison has come when the pause begins
 			f.setPaused(true)
-			time.Sleep(tc.pauseFor)
+			time.Sleep(tc.pauseFor) // the length of the pause is what the cases vary
 			f.revokeWrites()
 			sent := f.produces.Load()
 			f.setPaused(false)

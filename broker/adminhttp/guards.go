@@ -104,7 +104,7 @@ func (g Guards) authorized(row *route, next http.Handler) http.Handler {
 			Refuse(w, webaccess.Refuse(w.Header(), err), err)
 		case g.needsSuperUser(r, row, who):
 			Refuse(w, http.StatusForbidden, fmt.Errorf("without an authorizer, this change needs a loopback client or a super user: "+
-				"run the command on a broker's machine with -b localhost:PORT or with --http, or add %s to super.users on all brokers", who.Principal))
+				"run the command on a broker's machine with -b localhost:PORT or with --http localhost:9644, or add %s to super.users on all brokers", who.Principal))
 		case row.filters || g.Gate.Allows(who, row.audit, row.needs, metadata.ACLCluster, metadata.ACLClusterName):
 			if row.logs != "" {
 				g.Log.Info().Stringer("principal", who.Principal).Stringer("from", who.Address).Str("request", r.Pattern).Msg(row.logs)

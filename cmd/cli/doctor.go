@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -21,8 +20,7 @@ type probe struct {
 	address string
 	conn    *brokerConn
 	err     error
-	// node is nil unless the broker serves gregor doctor.
-	node *diagnosis.Node
+	node    diagnosis.Node
 }
 
 // checkup is one run of gregor doctor.
@@ -102,23 +100,20 @@ func (c *checkup) probeAll(ctx context.Context, addresses []string) []*probe {
 				p.err = c.explain(ctx, address, p.err)
 				return
 			}
-			err := p.conn.get(ctx, diagnosis.NodePath, &p.node)
-			if rejection, ok := errors.AsType[*WebError](err); err != nil && (!ok || rejection.Status != http.StatusNotFound) {
-				p.err = err
-			}
+			p.err = p.conn.get(ctx, diagnosis.NodePath, &p.node)
 		})
 	}
 	probing.Wait()
 	return all
 }
 
-// bestOf prefers a broker that serves gregor doctor and has current metadata. An empty cluster id matches every cluster.
+// bestOf prefers a broker that has current metadata. An empty cluster id matches every cluster.
 func bestOf(probes []*probe, clusterID string) (best *probe) {
 	for _, p := range probes {
 		if p.err != nil || clusterID != "" && p.conn.cluster.ClusterID != clusterID {
 			continue
 		}
-		if best == nil || p.node != nil && (best.node == nil || best.node.Isolated && !p.node.Isolated) {
+		if best == nil || best.node.Isolated && !p.node.Isolated {
 			best = p
 		}
 	}
@@ -127,20 +122,12 @@ func bestOf(probes []*probe, clusterID string) (best *probe) {
 
 func (c *checkup) ask(ctx context.Context, p *probe) *diagnosis.Report {
 	r := diagnosis.NewReport()
-	const subject = "Nodes, topics and applications: "
-	if p.node == nil {
-		r.Add(diagnosis.Finding{
-			Check: "upgrade", Severity: diagnosis.Warning, Summary: "The brokers are too old for gregor doctor", Cure: "Upgrade a broker to 0.6.0. See docs/upgrading.md",
-		})
-		r.Unchecked = append(r.Unchecked, subject+"no reachable broker runs release 0.6.0 or later.")
-	} else if err := p.conn.get(ctx, diagnosis.ReportPath, r); err != nil {
+	if err := p.conn.get(ctx, diagnosis.ReportPath, r); err != nil {
 		r.Add(diagnosis.Finding{
 			Check: "node-unreachable", Severity: diagnosis.Error, Summary: fmt.Sprintf("Broker %d did not finish its checks", p.node.ID), Detail: err.Error(),
 			Cure: "Read that broker's log, and run gregor doctor with -b and the address of another broker.",
 		})
-		r.Unchecked = append(r.Unchecked, subject+"the broker did not respond.")
-	} else {
-		r.Each((*diagnosis.Finding).SplitOlderCure)
+		r.Unchecked = append(r.Unchecked, "Nodes, topics and applications: the broker did not respond.")
 	}
 	return r
 }
@@ -192,7 +179,7 @@ func (c *checkup) checkAdvertised(p *probe, id int32, seed *probe) {
 		}
 	case p.conn.cluster.ClusterID != seed.conn.cluster.ClusterID:
 		f.Summary = subject + " belongs to another cluster"
-	case p.node != nil && p.node.ID != id:
+	case p.node.ID != id:
 		f.Summary = fmt.Sprintf("%s belongs to broker %d", subject, p.node.ID)
 	default:
 		return

@@ -94,7 +94,7 @@ func connectionFinding(subject string, err error) diagnosis.Finding {
 		return finding("protocol", "does not use SASL, but this client does", setProtocol+seeSecurity)
 	case errors.Is(err, kerr.MismatchedEndpointType):
 		return finding("protocol", "is a controller's listener", "Use the port of a broker's listener. "+seeCannotConnect)
-	case errors.Is(err, errNotGregor):
+	case errors.Is(err, ErrNotGregor):
 		return finding("protocol", "is not a gregor broker", "Check the address. "+seeCannotConnect)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return finding("login", "does not offer this client's SASL mechanism", "Correct sasl.mechanism."+seeSecurity)

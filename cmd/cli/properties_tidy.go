@@ -26,12 +26,7 @@ func (s *Session) tidy(path string, props Properties) {
 		if !known && !HasEffect(key) || isPassword(key) {
 			continue
 		}
-		trimmed := strings.TrimFunc(props[key], func(r rune) bool { return r <= ' ' }) // Java's String.trim
-		if key == "group.id" && trimmed != props[key] {
-			s.warnOfFile(path, fmt.Sprintf("group.id is read as %q, as in Kafka's clients; gregor 0.7.0 and earlier used the group %q. "+
-				"Remove the spaces from the file, and add -g '%s' to gregor consume if you want to keep that group", trimmed, props[key], props[key]))
-		}
-		props[key] = trimmed
+		props[key] = strings.TrimFunc(props[key], func(r rune) bool { return r <= ' ' }) // Java's String.trim
 	}
 }
 

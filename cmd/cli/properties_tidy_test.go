@@ -9,8 +9,7 @@ func TestClientFileAsPeopleSaveIt(t *testing.T) {
 	for _, c := range []struct{ key, value, want, warning string }{
 		{"acks", "all \t", "all", ""},
 		{"ssl.truststore.location", "ca.jks ", "ca.jks", ""},
-		{"group.id", "shop ", "shop", `group.id is read as "shop"`},
-		{"group.id", "shop ", "shop", `add -g 'shop '`},
+		{"group.id", "shop ", "shop", ""},
 		{"ssl.key.password", "secret ", "secret ", ""},
 		{"basic.auth.user.info", "alice:secret ", "alice:secret ", ""},
 		{"sasl.password", "secret ", "secret ", ""},

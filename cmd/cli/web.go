@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
@@ -30,8 +29,6 @@ type Web struct {
 	tokens *tokensource.Source
 	// clusterID is the only cluster that may get requests, unless it is empty.
 	clusterID string
-	// guessed says that the user has not named this HTTP address.
-	guessed bool
 }
 
 // WebError is a broker's rejection of an HTTP request.
@@ -126,11 +123,6 @@ func (w *Web) SendsToken() bool { return w.tokens != nil }
 // Exposed says that requests leave this machine without TLS.
 func (w *Web) Exposed() bool {
 	return tokensource.Exposed(w.base)
-}
-
-func isLoopback(host string) bool {
-	ip, _ := netip.ParseAddr(host) // a name is no loopback address
-	return strings.EqualFold(host, "localhost") || ip.Unmap().IsLoopback()
 }
 
 // maxWebResponseBytes is enough for the status of several hundred thousand topics.

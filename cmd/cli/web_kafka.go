@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,8 @@ const connectTime = 10 * time.Second
 type kafkaTransport struct {
 	dial     secure.DialFunc
 	clientID string
+	// scheme is https if the connections have TLS.
+	scheme string
 
 	mu sync.Mutex
 	// addresses has the bootstrap servers and the brokers that they have named. An address that fails goes to the end.
@@ -43,7 +46,6 @@ type brokerConn struct {
 	net.Conn
 	address, clientID string
 	cluster           *kmsg.DescribeClusterResponse
-	servesCalls       bool
 }
 
 func (s *Session) newKafkaTransport(props Properties) (*kafkaTransport, error) {
@@ -52,11 +54,12 @@ func (s *Session) newKafkaTransport(props Properties) (*kafkaTransport, error) {
 		return nil, err
 	}
 	dial, err := s.dialer(props)
-	return &kafkaTransport{dial: dial, clientID: props["client.id"], addresses: seeds}, err
+	return &kafkaTransport{dial: dial, clientID: props["client.id"], scheme: schemeFor(props), addresses: seeds}, err
 }
 
-// connect returns a connection to the first broker that responds and is suitable.
-func (t *kafkaTransport) connect(ctx context.Context, suitable func(*brokerConn) error) (*brokerConn, error) {
+// connect returns a connection to the first broker that responds and belongs to the cluster. An advertised address can lead to
+// another cluster, as behind a tunnel. An empty cluster id matches every cluster.
+func (t *kafkaTransport) connect(ctx context.Context, clusterID string) (*brokerConn, error) {
 	t.mu.Lock()
 	all := slices.Clone(t.addresses)
 	t.mu.Unlock()
@@ -68,11 +71,12 @@ func (t *kafkaTransport) connect(ctx context.Context, suitable func(*brokerConn)
 		}
 		c, err := t.greet(ctx, address, limit)
 		if err == nil {
-			if err = suitable(c); err == nil {
+			if clusterID == "" || c.cluster.ClusterID == clusterID {
 				t.learn(c.cluster.Brokers)
 				return c, nil
 			}
 			c.Close()
+			err = otherCluster(address, c.cluster.ClusterID, clusterID)
 		}
 		if err = fmt.Errorf("%w to %s: %w", ErrNotSent, address, err); final(err) {
 			return nil, err
@@ -114,7 +118,8 @@ func (t *kafkaTransport) greet(ctx context.Context, address string, limit time.D
 	return c, nil
 }
 
-var errNotGregor = errors.New("it is not a gregor broker of release 0.4 or later")
+// ErrNotGregor says that a server is a broker of another product, such as Apache Kafka.
+var ErrNotGregor = errors.New("it is not a gregor broker")
 
 func (c *brokerConn) describe(ctx context.Context) error {
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -124,9 +129,8 @@ func (c *brokerConn) describe(ctx context.Context) error {
 		return err
 	}
 	if !slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return strings.HasPrefix(f.Name, "gregor.") }) {
-		return errNotGregor
+		return ErrNotGregor
 	}
-	c.servesCalls = slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Envelope.Int16() })
 	if c.cluster, err = kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, c); err != nil {
 		return err
 	}
@@ -155,27 +159,23 @@ func (c *brokerConn) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	return resp, err
 }
 
-// servesCallsOf is the condition for a broker to get a call. An advertised address can lead to another cluster, as behind a tunnel.
-func servesCallsOf(clusterID string) func(*brokerConn) error {
-	return func(c *brokerConn) error {
-		switch {
-		case c.cluster.ClusterID != clusterID:
-			return otherCluster(c.address, c.cluster.ClusterID, clusterID)
-		case !c.servesCalls:
-			return errors.New("the broker runs an older release")
-		}
-		return nil
-	}
-}
-
 // RoundTrip implements http.RoundTripper. It sends a request at most once.
 func (t *kafkaTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	c, err := t.connect(r.Context(), servesCallsOf(r.Header.Get(admincall.ClusterHeader)))
+	c, err := t.connect(r.Context(), r.Header.Get(admincall.ClusterHeader))
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
 	return c.RoundTrip(r)
+}
+
+// web uses the routes of this very broker.
+func (c *brokerConn) web() *Web {
+	return &Web{base: &url.URL{Scheme: "kafka", Host: c.address}, transport: c, clusterID: c.cluster.ClusterID}
+}
+
+func (c *brokerConn) get(ctx context.Context, path string, response any) error {
+	return c.web().Do(ctx, http.MethodGet, path, nil, response)
 }
 
 // RoundTrip implements http.RoundTripper, for one request at a time.

@@ -3,13 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/short"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
@@ -58,7 +56,7 @@ the tiered topics are enough.`,
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
+	post = short.Poster(newSession(), cmd, backupTimeout)
 	cmd.Flags().BoolVar(&verify, "verify", false, "then clean the bucket up, look for missing objects, and copy their records again")
 	return cmd
 }
@@ -78,7 +76,7 @@ wait meanwhile. The command does not wait for the repair.`,
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
+	post = short.Poster(newSession(), cmd, backupTimeout)
 	return cmd
 }
 
@@ -111,7 +109,7 @@ func postingCommand(path, done string, cmd *cobra.Command) *cobra.Command {
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), done)
 		return err
 	}
-	post = short.Poster(newSession(), cmd, cli.ServersCommand, backupTimeout)
+	post = short.Poster(newSession(), cmd, backupTimeout)
 	return cmd
 }
 
@@ -138,19 +136,17 @@ rejects a bucket to which a cluster with the same id has written.`,
 			var done struct {
 				Warnings []string `json:"warnings"`
 			}
-			// A broker of an earlier release responds without a body. COMPAT(0.4)
-			err := post(path, &done)
-			if status, ok := errors.AsType[*cli.WebError](err); err != nil && (!ok || status.Status != http.StatusNoContent) {
+			if err := post(path, &done); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The cluster takes the bucket over with its next restore point.")
 			for _, warning := range done.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", quotedIfOdd(warning))
 			}
 			return err
 		},
 	}
-	post = short.Poster(newSession(), cmd, cli.LocalCommand, takeOverTimeout)
+	post = short.Poster(newSession(), cmd, takeOverTimeout)
 	cmd.Flags().BoolVar(&newBucket, "new-bucket", false, "accept a bucket that the cluster has never written to, because the former one is lost")
 	return cmd
 }

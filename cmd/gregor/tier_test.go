@@ -163,8 +163,8 @@ func TestTierTakeOver(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method + " " + r.URL.String() {
-		case "POST /tier/take-over?warnings=true&new-bucket=true": // as a broker of an older release responds
-			w.WriteHeader(http.StatusNoContent)
+		case "POST /tier/take-over?warnings=true&new-bucket=true":
+			fmt.Fprint(w, "{}")
 		default:
 			http.Error(w, `{"error":"refused `+r.URL.Path+`"}`, http.StatusServiceUnavailable)
 		}

@@ -125,7 +125,7 @@ var layers = map[string]layer{
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol"},
+		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol", "backup"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/clusters": {ours: []string{"cmd/cli/internal/jsonfile", "storage/vfs"}},

@@ -53,10 +53,6 @@ spec:
             - remove
             {{- end }}
             - --config=/etc/gregor/config/client.properties
-            {{- /* Brokers of release 0.4 take these commands only over HTTP. */}}
-            {{- if ($.Values.http).requireTLS }}
-            - --http=https://{{ $name }}-0.{{ include "gregor.podDomain" $ }}:9644
-            {{- end }}
             - --timeout=1m
             {{- range $going }}
             - {{ quote . }}

@@ -48,8 +48,10 @@ func (c *call) coordinatedUnseen(ctx context.Context, admin *cli.Admin, unseen [
 	}
 	connecting, cancel := admin.RequestContext(ctx)
 	defer cancel()
-	web, conn, err := c.OpenWebOverKafka(connecting, c.adminProperties)
-	if err != nil {
+	web, conn, err := c.OpenWebOnOneConnection(connecting, c.adminProperties)
+	if errors.Is(err, cli.ErrNotGregor) {
+		return nil, errors.ErrUnsupported
+	} else if err != nil {
 		return nil, err
 	}
 	defer conn.Close()

@@ -27,11 +27,12 @@ const shownRows = 20
 // balancing is one command of gregor balance or gregor broker.
 type balancing struct {
 	*flags
-	command cli.WebCommand
+	// usesServers says that the command also sends Kafka requests.
+	usesServers bool
 }
 
 func (b *balancing) openWeb(ctx context.Context) (*webClient, error) {
-	w := &webClient{flags: b.flags, command: b.command, afterSilence: "gregor balance status shows the balancer's state"}
+	w := &webClient{flags: b.flags, usesServers: b.usesServers, afterSilence: "gregor balance status shows the balancer's state"}
 	return w, w.open(ctx)
 }
 
@@ -45,7 +46,7 @@ func (b *balancing) ask(cmd *cobra.Command, method, path string, response any) e
 }
 
 func newBalance(f *flags) *cobra.Command {
-	b := &balancing{flags: f, command: cli.BalanceCommand}
+	b := &balancing{flags: f}
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Show, pause and resume the moves of the balancer", Args: oneOf, RunE: help,
 		Long: "The balancer moves replicas to new brokers, and away from brokers that are drained, lost or short of space.",

@@ -25,8 +25,6 @@ func newClient(f *flags) *cobra.Command {
 	return cmd
 }
 
-var errNoClientTable = errors.New("the broker does not track its clients: that needs gregor 0.7.0 or later")
-
 // askAboutClients reads a route below clients.Path.
 func (f *flags) askAboutClients(ctx context.Context, path string, query url.Values, response any) error {
 	props, err := f.properties()
@@ -35,18 +33,12 @@ func (f *flags) askAboutClients(ctx context.Context, path string, query url.Valu
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	web, conn, err := f.session.OpenWebOverKafka(ctx, props)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return errNoClientTable
-	} else if err != nil {
-		return fmt.Errorf("%s (%s)", text.OneLine(err.Error()), whereBrokersAre)
+	web, conn, err := f.session.OpenWebOnOneConnection(ctx, props)
+	if err != nil {
+		return &explained{fmt.Sprintf("%s (%s)", text.OneLine(err.Error()), whereBrokersAre), err}
 	}
 	defer conn.Close()
-	err = web.Do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, response)
-	if rejection, ok := errors.AsType[*cli.WebError](err); ok && rejection.Status == http.StatusNotFound {
-		return errNoClientTable
-	}
-	return err
+	return web.Do(ctx, http.MethodGet, path+"?"+query.Encode(), nil, response)
 }
 
 // clientReport warns of what the report lacks.
@@ -180,7 +172,7 @@ func (f *flags) topicClients(ctx context.Context, topics []string) map[string][]
 		query.Set("topic", topics[0])
 	}
 	report, err := f.clientReport(ctx, query)
-	if err != nil && !errors.Is(err, errNoClientTable) {
+	if err != nil && !errors.Is(err, cli.ErrNotGregor) {
 		fmt.Fprintln(f.session.Err, "warning: the writers and readers are unknown:", err)
 	}
 	byTopic := map[string][]clients.Row{}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -30,7 +29,7 @@ func (f *flags) targetOf(command *diagnosis.Command) string {
 		return option("--bootstrap-server", servers) + option("--command-config", cmp.Or(f.config, f.cluster.Config))
 	}
 	target := option("--cluster", f.clusterName)
-	if f.given("brokers") || f.clusterName == "" && f.serversSource != cli.DefaultServers {
+	if f.given("brokers") || f.clusterName == "" && f.serversSource != serversByDefault {
 		target += option("-b", servers)
 	}
 	return target + option("--config", f.config)

@@ -9,7 +9,7 @@ import (
 
 func aimedCure(cluster, config string, finding diagnosis.Finding) string {
 	f := &flags{
-		clusterName: cluster, config: config, serversSource: cli.TypedServers,
+		clusterName: cluster, config: config, serversSource: serversTyped,
 		loaded: cli.Properties{"bootstrap.servers": "k:1"}, given: func(string) bool { return false },
 	}
 	f.aimCure(&finding)

@@ -33,7 +33,7 @@ type flags struct {
 	httpAddress string
 	// loaded has the properties once they are read, because --config may be a pipe.
 	loaded        cli.Properties
-	serversSource cli.ServersSource
+	serversSource serversSource
 	// clusterName and cluster are the named cluster that properties has chosen. They are empty if it has chosen none.
 	clusterName string
 	cluster     clusters.Cluster

@@ -27,7 +27,7 @@ type following struct{ webClient }
 
 func newFollow(s *cli.Session) *cobra.Command {
 	f := &following{webClient{
-		flags: &flags{session: s, output: "table"}, command: cli.FollowCommand, root: "/follow", afterSilence: "gregor follow status shows the link's state",
+		flags: &flags{session: s, output: "table"}, root: "/follow", afterSilence: "gregor follow status shows the link's state",
 	}}
 	cmd := &cobra.Command{
 		Use: "follow", Short: "Mirror a running Kafka cluster, then cut over to gregor", Args: oneOf, RunE: help,
@@ -130,9 +130,6 @@ func (f *following) newAdd() *cobra.Command {
 			}
 			var inspection follow.Survey
 			err = f.ask(cmd.Context(), http.MethodPost, "", req, &inspection)
-			if err != nil && reason.ForwardUnknown.In(err.Error()) {
-				return errors.New("--forward needs gregor 0.8.0 or later on all nodes, so upgrade them first")
-			}
 			if err != nil && from.config == "" && reason.SourceUnreachable.In(err.Error()) {
 				return fmt.Errorf("%w\nIf the source requires TLS or SASL, name a client's properties with --source-config", err)
 			} else if err != nil {

@@ -55,10 +55,6 @@ func TestFollowCommands(t *testing.T) {
 			line: "add old --source a:1", sent: `POST /follow {"name":"old","servers":["a:1"]}`, code: 400,
 			answer: `{"error":"Broker 1 cannot reach the source: EOF"}`, failure: "with --source-config",
 		},
-		{
-			line: "add old --source a:1 --forward", sent: `POST /follow {"name":"old","servers":["a:1"],"forward":true}`, code: 400,
-			answer: `{"error":"the request body is invalid: json: unknown field \"forward\""}`, failure: "0.8.0 or later",
-		},
 		{line: "add old", failure: "--source is needed"},
 		{line: "add old --source kafka", failure: "not of the form host:port"},
 		{line: "add ../x --source a:1", failure: "no name of a link"},

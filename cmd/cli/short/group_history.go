@@ -19,7 +19,7 @@ func (f *flags) history(ctx context.Context, g *cli.Group) []diagnosis.GroupEven
 	defer cancel()
 	history, err := f.session.GroupHistory(ctx, f.loaded, net.JoinHostPort(g.Coordinator.Host, fmt.Sprint(g.Coordinator.Port)), g.ID)
 	if history.Incomplete || err != nil && ctx.Err() != nil {
-		fmt.Fprintln(f.session.Err, "warning: the history may lack events, because a broker did not respond or runs an older release")
+		fmt.Fprintln(f.session.Err, "warning: the history may lack events, because a broker did not respond")
 	}
 	return history.Events
 }

@@ -21,7 +21,6 @@ const (
 )
 
 // showOperation reports the progress of a cluster's operation on standard error, until stop is called. A terminal gets a status line.
-// It reports nothing if the broker runs an older release.
 func (f *webClient) showOperation(ctx context.Context, name timeleft.Name, title string) (stop func()) {
 	screen, watched := f.session.Err.(terminal)
 	interval, show := lineInterval, func(line string) { fmt.Fprintln(f.session.Err, line) }

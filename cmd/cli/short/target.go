@@ -18,6 +18,16 @@ import (
 
 const defaultServers = "localhost:9092"
 
+// serversSource says what names the bootstrap servers.
+type serversSource int
+
+const (
+	serversByDefault serversSource = iota
+	serversFromEnvironment
+	serversFromFile
+	serversTyped // by -b, -X or a named cluster
+)
+
 // properties decides which cluster the command is for, and returns the client properties for that cluster.
 func (f *flags) properties() (cli.Properties, error) {
 	if err := f.checkOutput(); err != nil {
@@ -37,13 +47,13 @@ func (f *flags) properties() (cli.Properties, error) {
 	_, hasServers := typed["bootstrap.servers"]
 	switch {
 	case hasServers:
-		f.serversSource = cli.TypedServers
+		f.serversSource = serversTyped
 	case props["bootstrap.servers"] != "":
-		f.serversSource = cli.ServersFromFile
+		f.serversSource = serversFromFile
 	case os.Getenv(BrokersVariable) != "":
-		f.serversSource, props["bootstrap.servers"] = cli.ServersFromEnvironment, os.Getenv(BrokersVariable)
+		f.serversSource, props["bootstrap.servers"] = serversFromEnvironment, os.Getenv(BrokersVariable)
 	default:
-		f.serversSource, props["bootstrap.servers"] = cli.DefaultServers, defaultServers
+		f.serversSource, props["bootstrap.servers"] = serversByDefault, defaultServers
 	}
 	ofKcat := cmp.Or(kcatServers(typed), kcatServers(props))
 	// Any other address sets the whole current cluster aside, so that its credentials go nowhere else.
@@ -69,7 +79,7 @@ func (f *flags) properties() (cli.Properties, error) {
 }
 
 func (f *flags) usesDefaultAddress() bool {
-	return f.serversSource == cli.DefaultServers && f.httpAddress == "" && !(f.needsOnlyRegistry && f.given("registry"))
+	return f.serversSource == serversByDefault && f.httpAddress == "" && !(f.needsOnlyRegistry && f.given("registry"))
 }
 
 // typedProperties are those of -b and -X.
@@ -118,8 +128,7 @@ func (f *flags) withNamedCluster(props cli.Properties) (cli.Properties, error) {
 	if f.config == "" || props[schemas.URLProperty] == "" { // the credentials in --config are for the registry that it names
 		props[schemas.URLProperty] = cmp.Or(f.cluster.Registry, saved[schemas.URLProperty])
 	}
-	// Like -b, a name never means the HTTP port on this machine.
-	f.serversSource, props["bootstrap.servers"] = cli.TypedServers, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"], kcatServers(saved))
+	f.serversSource, props["bootstrap.servers"] = serversTyped, cmp.Or(f.cluster.Brokers, saved["bootstrap.servers"], kcatServers(saved))
 	return props, nil
 }
 

@@ -30,11 +30,11 @@ func splitServers(list string) (addresses []string) {
 	return addresses
 }
 
-// applyKcatServers replaces only the default address. Up to 0.7.0, the key had no effect, and scripts that name their cluster in another
-// way must keep that cluster. COMPAT(0.7)
+// applyKcatServers replaces only the default address. The key has no effect in Kafka's Java clients, so it must not
+// take a command away from a cluster that is named in another way.
 func (f *flags) applyKcatServers(props cli.Properties, servers string) {
-	if f.serversSource == cli.DefaultServers {
-		f.serversSource, props["bootstrap.servers"] = cli.ServersFromFile, servers
+	if f.serversSource == serversByDefault {
+		f.serversSource, props["bootstrap.servers"] = serversFromFile, servers
 		return
 	}
 	chosen := splitServers(props["bootstrap.servers"])
@@ -45,7 +45,7 @@ func (f *flags) applyKcatServers(props cli.Properties, servers string) {
 	switch {
 	case f.clusterName != "":
 		source = "the cluster " + f.clusterName
-	case f.serversSource == cli.ServersFromEnvironment:
+	case f.serversSource == serversFromEnvironment:
 		source = "$" + BrokersVariable
 	}
 	fmt.Fprintf(f.session.Err, "warning: the command uses %s (%s), and not %s (%s); choose the brokers with -b\n",

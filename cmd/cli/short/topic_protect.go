@@ -18,7 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// A protected topic has two rules, because release 0.7.0 drops a whole rule that has deny:shorten. COMPAT(0.7)
+// A protected topic has two rules, whose names the manual shows. Clusters have stored them, and unprotect removes both.
 const (
 	protectRulePrefix = topicrule.Prefix + "protect."
 	shortenRulePrefix = topicrule.Prefix + "protect-records."
@@ -51,7 +51,7 @@ func newTopicUnprotect(f *flags) *cobra.Command {
 
 // protection changes the rules of many topics. Each step is one request for all topics, because the cluster stores all rules in one value.
 type protection struct {
-	// broker gets all requests, because during an upgrade another broker might store a rule that it does not know.
+	// broker gets all requests, so that the last one sees the changes of those before it.
 	broker   kmsg.Requestor
 	warnings io.Writer
 	// topics are those for which no step has failed.
@@ -145,37 +145,26 @@ func (p *protection) add(ctx context.Context) error {
 		return err
 	}
 	if _, knowsRules := described[p.topics[0]].values[topicrule.DescribeKey]; !knowsRules {
-		return errors.New("this cluster would ignore the rule, because topic rules need gregor 0.7.0 or later on all nodes")
+		return errors.New("this cluster would ignore the rule, because only gregor has topic rules")
 	}
 	// The dry run comes first, so that rejected rules leave the topics unchanged.
-	err = p.alterRules(ctx, p.rules(described, true), true)
-	lacksShorten := errors.Is(err, kerr.InvalidRequest) // if the cause is another one, the second dry run fails too
-	if lacksShorten {
-		err = p.alterRules(ctx, p.rules(described, false), true)
-	}
-	if err != nil {
+	if err := p.alterRules(ctx, p.rules(described), true); err != nil {
 		return err
 	}
 	if err := p.pinSettings(ctx, described); err != nil {
 		return err
 	}
-	if lacksShorten {
-		fmt.Fprintln(p.warnings, "warning: changes of compaction and tiered storage can still remove records; "+
-			"run this command again when all nodes run gregor 0.8.0 or later")
-	}
-	return p.alterRules(ctx, p.rules(described, !lacksShorten), false)
+	return p.alterRules(ctx, p.rules(described), false)
 }
 
-func (p *protection) rules(described map[string]describedSettings, withShorten bool) (rules []configChange) {
+func (p *protection) rules(described map[string]describedSettings) (rules []configChange) {
 	for _, topic := range p.topics {
 		text := "topics:" + topic + " deny:delete|purge"
 		if takesLimits(topic) {
 			text += " " + protectingLimits(described[topic].values)
 		}
 		rules = append(rules, configChange{Name: protectRulePrefix + topic, Value: &text})
-		if withShorten {
-			rules = append(rules, configChange{Name: shortenRulePrefix + topic, Value: new("topics:" + topic + " " + denyShorten)})
-		}
+		rules = append(rules, configChange{Name: shortenRulePrefix + topic, Value: new("topics:" + topic + " " + denyShorten)})
 	}
 	return rules
 }

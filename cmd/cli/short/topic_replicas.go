@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
@@ -25,7 +24,7 @@ type factorTask struct {
 
 // newFactorTask adds its options to cmd.
 func newFactorTask(f *flags, cmd *cobra.Command) *factorTask {
-	t := &factorTask{cmd: cmd, webClient: &webClient{flags: f, command: cli.ServersCommand, afterSilence: "Repeat the command, which changes only what is left"}}
+	t := &factorTask{cmd: cmd, webClient: &webClient{flags: f, afterSilence: "Repeat the command, which changes only what is left"}}
 	cmd.Flags().IntVarP(&t.Replicas, "replicas", "r", 0, "the new replication factor; the balancer chooses the brokers")
 	cmd.Flags().BoolVar(&t.All, "all", false, "with --replicas: all topics, including the internal ones")
 	cmd.Flags().BoolVar(&t.wait, "wait", false, "with --replicas: show the progress until all partitions have their replicas")

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
-// topicRules returns the effects of a topic's rules, by key. Apache Kafka and older releases of gregor report no rules.
+// topicRules returns the effects of a topic's rules, by key. Apache Kafka reports no rules.
 func topicRules(ctx context.Context, broker kmsg.Requestor, topic string) (map[string]string, error) {
 	described, err := topicSettings(ctx, broker, []string{topic}, []string{topicrule.DescribeKey})
 	if err != nil {

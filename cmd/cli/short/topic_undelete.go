@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
@@ -61,7 +62,7 @@ func (f *flags) undelete(cmd *cobra.Command, newTopic string, req map[string]any
 	if f.given("timeout") {
 		limit = f.timeout
 	}
-	var done undeleted
+	var done backup.Undeleted
 	stop := w.showOperation(cmd.Context(), timeleft.Name{Kind: timeleft.Undelete, Subject: newTopic}, "Downloading the replicas")
 	err := w.askWithin(cmd.Context(), limit, http.MethodPost, "/tier/undelete", req, &done)
 	stop()
@@ -69,34 +70,12 @@ func (f *flags) undelete(cmd *cobra.Command, newTopic string, req map[string]any
 		return err
 	}
 	if f.output == "json" {
-		err = json.NewEncoder(cmd.OutOrStdout()).Encode(done)
-	} else {
-		err = done.print(cmd.OutOrStdout(), f.session.Err)
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(done)
 	}
-	if point, named := req["point"]; named && point != done.Point {
-		return fmt.Errorf("the broker at %s is too old for --point, and has chosen the restore point itself", w.web.Host())
-	}
-	return err
+	return printUndeleted(cmd.OutOrStdout(), f.session.Err, &done)
 }
 
-// undeleted is the broker's response. A broker of release 0.4 sends neither Point nor Records. COMPAT(0.4)
-type undeleted struct {
-	Topic      string    `json:"topic"`
-	Partitions int       `json:"partitions"`
-	Time       time.Time `json:"restorePointTime"`
-	Point      string    `json:"restorePoint,omitempty"`
-	Records    *int64    `json:"records,omitempty"`
-	PassedOver []string  `json:"passedOver,omitempty"`
-	Missing    []string  `json:"missing,omitempty"`
-	Behind     []string  `json:"behind,omitempty"`
-	OtherACLs  bool      `json:"otherAcls,omitempty"`
-	// FormerReplicationFactor is set if the new topic has fewer replicas, for lack of brokers.
-	FormerReplicationFactor int `json:"formerReplicationFactor,omitempty"`
-	// RetentionMs is the former retention.ms, if the new topic has -1 in its place.
-	RetentionMs *int64 `json:"retentionMs,omitempty"`
-}
-
-func (done *undeleted) print(out, warnings io.Writer) error {
+func printUndeleted(out, warnings io.Writer, done *backup.Undeleted) error {
 	for _, line := range slices.Concat(done.Behind, done.Missing) {
 		fmt.Fprintln(warnings, "warning:", text.OneLine(line))
 	}
@@ -108,9 +87,7 @@ func (done *undeleted) print(out, warnings io.Writer) error {
 		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", text.OneLine(done.Topic))
 	}
 	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", text.OneLine(done.Topic), done.Time.UTC().Format(time.RFC3339))
-	if done.Records != nil {
-		fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, *done.Records)
-	}
+	fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, done.Records)
 	for _, line := range done.PassedOver {
 		fmt.Fprintln(out, "Passed over:", text.OneLine(line))
 	}

@@ -21,8 +21,7 @@ func TestTopicUndelete(t *testing.T) {
 			`"behind":["orders-0 is behind"],"retentionMs":60000}`,
 		`{"as":"","point":"7","skipMissing":true,"topic":"orders"}`: `{"topic":"orders","partitions":2,"restorePoint":"7","records":5,` +
 			`"passedOver":["a newer one"],"missing":["offset 3"]}`,
-		`{"as":"","point":"7","topic":"orders"}`: `{"topic":"orders"}`,
-		`{"as":"","topic":"wide"}`:               `{"topic":"wide","formerReplicationFactor":3}`,
+		`{"as":"","topic":"wide"}`: `{"topic":"wide","formerReplicationFactor":3}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -35,11 +34,10 @@ func TestTopicUndelete(t *testing.T) {
 	defer server.Close()
 	const past = "orders --as old --at 2026-12-24T17:30:00Z"
 	for _, c := range []struct{ args, out, warning, failure string }{
-		{args: "orders", out: "Created orders from the restore point of 2026-12-24T17:29:00Z.\n"},
+		{args: "orders", out: "Created orders from the restore point of 2026-12-24T17:29:00Z.\nThe topic has 1 partitions and up to 0 records.\n"},
 		{args: past, out: "--entity-name old --add-config retention.ms=60000\n", warning: "warning: orders-0 is behind\n"},
 		{args: past + " -o json", out: `"behind":["orders-0 is behind"],"retentionMs":60000}` + "\n"},
 		{args: "orders --point 7 --skip-missing", out: "2 partitions and up to 5 records.\nPassed over: a newer one\n", warning: "warning: offset 3\n"},
-		{args: "orders --point 7", failure: "too old for --point"},
 		{args: "wide", warning: "warning: wide has fewer replicas than its former replication factor of 3, because too few brokers are registered; " +
 			"check its min.insync.replicas, and raise the factor when you have added brokers\n"},
 		{args: "other", failure: "found no restore point"},

@@ -21,7 +21,8 @@ type webClient struct {
 	// root is put before each path. afterSilence says how to find out whether a change without a response was made.
 	root, afterSilence string
 	web                *cli.Web
-	command            cli.WebCommand
+	// usesServers says that the command also sends Kafka requests to the bootstrap servers.
+	usesServers bool
 }
 
 // explained is an error with a text for people.
@@ -35,8 +36,8 @@ func (e *explained) Unwrap() error { return e.cause }
 
 // Poster adds the options that name a cluster to a command, and returns a function that posts to one of that cluster's
 // administrative routes. The function decodes the response, unless result is nil.
-func Poster(s *cli.Session, cmd *cobra.Command, kind cli.WebCommand, timeout time.Duration) func(path string, result any) error {
-	f := &webClient{flags: &flags{session: s, output: "table"}, command: kind, afterSilence: "The cluster may have carried the command out"}
+func Poster(s *cli.Session, cmd *cobra.Command, timeout time.Duration) func(path string, result any) error {
+	f := &webClient{flags: &flags{session: s, output: "table"}, afterSilence: "The cluster may have carried the command out"}
 	f.addConnectionFlags(cmd)
 	f.addHTTPFlag(cmd)
 	cmd.Flags().Var(cli.DurationFlag(&f.timeout, timeout), "timeout", "how long to wait for the response")
@@ -53,10 +54,25 @@ func Poster(s *cli.Session, cmd *cobra.Command, kind cli.WebCommand, timeout tim
 
 const whereBrokersAre = "-b says where gregor is, and --config whether it needs TLS or SASL"
 
-const localHTTPAddress = "localhost:9644"
+// useLocalHTTP is the advice for a command that the Kafka listeners do not serve.
+const useLocalHTTP = "To use the HTTP port of a broker on this machine instead, add --http localhost:9644"
 
+// serversRole says what the bootstrap servers mean beside --http.
+func (f *webClient) serversRole() cli.ServersRole {
+	switch {
+	case f.usesServers:
+		return cli.ServersInUse
+	case f.serversSource == serversTyped:
+		return cli.ServersTyped
+	case f.serversSource == serversFromFile:
+		return cli.ServersOfFile
+	}
+	return cli.ServersUnnamed
+}
+
+// open chooses the address in --http if there is one, and otherwise the Kafka connection.
 func (f *webClient) open(ctx context.Context) error {
-	if f.httpAddress == "" && f.command != cli.BalanceCommand && f.command != cli.BrokerCommand && f.httpGiven() {
+	if f.httpAddress == "" && f.httpGiven() {
 		return errors.New("--http is empty; name an address, or leave the option out")
 	}
 	props, err := f.properties()
@@ -65,16 +81,18 @@ func (f *webClient) open(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	f.web, err = f.session.OpenWeb(ctx, cli.WebTarget{
-		Properties: props, Source: f.serversSource, Command: f.command, HTTPAddress: f.httpAddress, LocalHTTPAddress: localHTTPAddress,
-	})
+	if f.httpAddress != "" {
+		f.web, err = f.session.OpenWebAt(ctx, f.httpAddress, props, f.serversRole())
+	} else {
+		f.web, err = f.session.OpenWeb(ctx, props)
+	}
 	switch {
 	case errors.Is(err, tokensource.ErrNoToken):
 		return errors.New(text.OneLine(err.Error()))
-	case errors.Is(err, cli.ErrNotSent) && f.command == cli.BrokerCommand:
+	case errors.Is(err, cli.ErrNotSent) && f.usesServers:
 		return fmt.Errorf("%s (%s)", text.OneLine(err.Error()), whereBrokersAre)
 	case errors.Is(err, cli.ErrNotSent):
-		return fmt.Errorf(`%s (%s). To use only an HTTP port, name it as in --http %s`, text.OneLine(err.Error()), whereBrokersAre, localHTTPAddress)
+		return fmt.Errorf("%s (%s). %s", text.OneLine(err.Error()), whereBrokersAre, useLocalHTTP)
 	case err != nil:
 		return errors.New(text.OneLine(err.Error()))
 	}
@@ -137,7 +155,7 @@ func (f *webClient) explain(rejection *cli.WebError) string {
 	switch {
 	case rejection.Status == http.StatusUnauthorized && f.web.OverKafka():
 		return host + " does not allow this to an anonymous client: name a listener that authenticates with -b, and your credentials with --config. " +
-			"If no listener authenticates, run this on the broker's machine with -b localhost:PORT, or use --http"
+			"If no listener authenticates, run this on the broker's machine with -b localhost:PORT or with --http localhost:9644"
 	case rejection.Status == http.StatusUnauthorized && f.web.SendsToken():
 		return host + " rejects the token of --config; the broker's log has the reason"
 	case rejection.Status == http.StatusUnauthorized && f.web.LogsIn():
@@ -148,9 +166,9 @@ func (f *webClient) explain(rejection *cli.WebError) string {
 	case rejection.Text == "" && rejection.Status == http.StatusServiceUnavailable:
 		return host + " is not ready, and may be starting; try again in a moment"
 	case rejection.Text == "" && f.web.OverKafka():
-		return fmt.Sprintf("%s responds with %s; its release may lack this command", host, text)
+		return fmt.Sprintf("%s responds with %s", host, text)
 	case rejection.Text == "":
-		return fmt.Sprintf("%s responds with %s; --http must be the http.address of a gregor that is a broker, in a release that has this command", host, text)
+		return fmt.Sprintf("%s responds with %s; --http must be the http.address of a gregor that is a broker", host, text)
 	}
 	return text
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -16,10 +17,12 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli/short"
 )
 
-// outputOf returns what a command prints, and its error.
+// outputOf returns what a command prints, and its error. The name of a file in --config stands for its bootstrap.servers.
 func outputOf(t *testing.T, line string, more ...string) string {
 	var out strings.Builder
-	session := &cli.Session{Out: &out, Err: &out}
+	session := &cli.Session{Out: &out, Err: &out, Properties: func(path string) (map[string]string, error) {
+		return map[string]string{"bootstrap.servers": path}, nil
+	}}
 	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(short.Commands(session)...)
 	root.SetArgs(append(strings.Fields(line), more...))
@@ -52,35 +55,25 @@ func TestCommandsUseTheKafkaConnectionAndItsPrincipal(t *testing.T) {
 	}
 }
 
-func TestCommandsSendNothingToAnotherCluster(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	for _, older := range []bool{false, true} {
-		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.URL.Path != "/ui/login" || r.Header.Get("Authorization") != "":
-				t.Errorf("the other cluster got %s", r.URL)
-			case older:
-				fmt.Fprint(w, `<span class="mono" title="The cluster's id">other</span>`)
-			default:
-				w.Header().Set("Gregor-Cluster-Id", "other")
-			}
-		}))
-		defer other.Close()
-		for _, line := range []string{"balance pause", "broker drain 1 --wait", "broker remove 1", "topic undelete t", "follow remove old"} {
-			got := outputOf(t, line, "-b", b.Addr(), "--http", other.URL, "-X", `sasl.jaas.config=PlainLoginModule required username="a" password="b";`)
-			if !strings.Contains(got, "belongs to the cluster other") {
-				t.Errorf("%s: %s", line, got)
-			}
+// httpPortOf is the HTTP port of a node that has this cluster id and process. It has no link.
+func httpPortOf(t *testing.T, clusterID, process string, requests *atomic.Int32) string {
+	port := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Gregor-Cluster-Id", clusterID)
+		w.Header().Set("Gregor-Node", `{"process":"`+process+`"}`)
+		if r.URL.Path != "/ui/login" || r.Header.Get("Authorization") != "" {
+			requests.Add(1)
+			http.Error(w, `{"error":"served over HTTP"}`, http.StatusConflict)
 		}
-	}
+	}))
+	t.Cleanup(port.Close)
+	return port.Listener.Addr().String()
 }
 
-func TestCommandWithoutAnAddressConsidersTheLocalHTTPPort(t *testing.T) {
+func TestHTTPAddressMustAgreeWithTheNamedServers(t *testing.T) {
 	t.Parallel()
-	open, secured := brokertest.Start(t), brokertest.Start(t, brokertest.WithUser("ann", "pw"))
-	session := &cli.Session{Err: io.Discard}
-	client, err := session.Connect(t.Context(), cli.Properties{"bootstrap.servers": open.Addr()})
+	b := brokertest.Start(t)
+	session, props := &cli.Session{Err: io.Discard}, cli.Properties{"bootstrap.servers": b.Addr()}
+	client, err := session.Connect(t.Context(), props)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,52 +82,52 @@ func TestCommandWithoutAnAddressConsidersTheLocalHTTPPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	direct, err := session.OpenWeb(t.Context(), cli.WebTarget{
-		Properties: cli.Properties{"bootstrap.servers": open.Addr()}, Source: cli.TypedServers, LocalHTTPAddress: open.Addr(),
-	})
+	web, err := session.OpenWeb(t.Context(), props)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var processes []string
-	if err := direct.Do(t.Context(), http.MethodGet, "/processes", nil, &processes); err != nil || len(processes) != 2 || processes[0] != processes[1] {
+	if err := web.Do(t.Context(), http.MethodGet, "/processes", nil, &processes); err != nil || len(processes) != 2 || processes[0] != processes[1] {
 		t.Fatal("want the broker's own process, and the same from its registration: ", processes, err)
 	}
-	const login = `PlainLoginModule required username="a" password="b";`
+	const served, login = "served over HTTP", `sasl.jaas.config=PlainLoginModule required username="a" password="b";`
+	typed, inFile := []string{"-b", b.Addr()}, []string{"--config", b.Addr()}
 	for _, c := range []struct {
-		servers, localID, node, jaas string
-		source                       cli.ServersSource
-		want                         string
+		servers            []string
+		clusterID, process string
+		// ofBroker is the result of gregor broker, which also sends Kafka requests.
+		want, ofBroker string
 	}{
-		{open.Addr(), "other", "", login, cli.ServersFromFile, "different clusters"},
-		{open.Addr(), own.Cluster, `{"process":"` + processes[0] + `"}`, "", cli.ServersFromFile, "over Kafka: false"},
-		{open.Addr(), own.Cluster, `{"process":"drill"}`, "", cli.ServersFromFile, "with the same id"},
-		{open.Addr(), own.Cluster, "", "", cli.ServersFromFile, "may belong"},
-		{open.Addr(), own.Cluster, `{"controllerOnly":true}`, "", cli.ServersFromFile, "over Kafka: true"},
-		{open.Addr(), "", "", "", cli.ServersFromFile, "over Kafka: true"},
-		{secured.Addr(), "other", "", "", cli.ServersFromFile, "no connection"},
-		{secured.Addr(), "other", "", login, cli.ServersFromFile, "no connection"},
-		{secured.Addr(), "other", `{"addresses":["` + secured.Addr() + `"]}`, login, cli.TypedServers, "over Kafka: false"},
-		{secured.Addr(), "other", "", "", cli.DefaultServers, "over Kafka: false"},
+		{typed, own.Cluster, processes[0], served, served},
+		{typed, "other", "", "belongs to the cluster other", "belongs to the cluster other"},
+		{typed, own.Cluster, "drill", "with the same id", "with the same id"},
+		{inFile, "other", "", "belongs to the cluster other", "belongs to the cluster other"},
+		{inFile, own.Cluster, "drill", served, "with the same id"},
+		{[]string{"-b", ""}, "other", "", served, "bootstrap"},
 	} {
-		local := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Gregor-Cluster-Id", c.localID)
-			w.Header().Set("Gregor-Node", c.node)
-		}))
-		w, err := session.OpenWeb(t.Context(), cli.WebTarget{
-			Properties: cli.Properties{"bootstrap.servers": c.servers, "sasl.jaas.config": c.jaas},
-			Source:     c.source, LocalHTTPAddress: local.Listener.Addr().String(),
-		})
-		got := fmt.Sprint(err)
-		if err == nil {
-			got = fmt.Sprint("over Kafka: ", w.OverKafka())
-		}
-		if local.Close(); !strings.Contains(got, c.want) {
-			t.Errorf("%v: %s", c, got)
+		for line, want := range map[string]string{
+			"balance pause": c.want, "topic undelete t": c.want, "follow remove old": c.want,
+			"broker drain 1 --wait": c.ofBroker, "broker remove 1": c.ofBroker,
+		} {
+			var requests atomic.Int32
+			got := outputOf(t, line+" --http "+httpPortOf(t, c.clusterID, c.process, &requests), append([]string{"-X", login}, c.servers...)...)
+			if !strings.Contains(got, want) || (requests.Load() > 0) != (want == served) {
+				t.Errorf("%s, %v: %d requests: %s", line, c, requests.Load(), got)
+			}
 		}
 	}
-	for _, line := range []string{"follow remove old", "topic undelete t"} {
-		if got := outputOf(t, line, "-b", open.Addr(), "--http", ""); !strings.Contains(got, "--http is empty") {
-			t.Errorf("%s: %s", line, got)
+}
+
+func TestCommandThatTheListenersDoNotServeNamesTheHTTPOption(t *testing.T) {
+	t.Parallel()
+	for _, b := range []*brokertest.Broker{brokertest.Start(t, brokertest.WithUser("ann", "pw")), brokertest.Start(t, brokertest.WithTLS())} {
+		for _, line := range []string{"balance pause", "topic undelete t", "follow remove old"} {
+			if got := outputOf(t, line, "-b", b.Addr()); !strings.Contains(got, "add --http localhost:9644") {
+				t.Errorf("%s: %s", line, got)
+			}
+			if got := outputOf(t, line, "-b", b.Addr(), "--http", ""); !strings.Contains(got, "--http is empty") {
+				t.Errorf("%s: %s", line, got)
+			}
 		}
 	}
 }

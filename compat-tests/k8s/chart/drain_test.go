@@ -75,7 +75,7 @@ func apiServer(t *testing.T, objects map[string]string, values ...string) []stri
 
 func TestFewerBrokersAreDrainedFirst(t *testing.T) {
 	objects := render(t, append(installed(t, 6), "--set=broker.replicaCount=1")...)
-	const rest = " --config=/etc/gregor/config/client.properties --http=https://kafka-0.kafka-headless.ns.svc.cluster.local:9644 --timeout=1m 4 5"
+	const rest = " --config=/etc/gregor/config/client.properties --timeout=1m 4 5"
 	check := objects["Pod/kafka-check"].(*core.Pod)
 	for name, want := range map[string][2]string{
 		"Job/kafka-drain": {"pre-upgrade", "broker drain --wait --if-registered"}, "Job/kafka-unregister": {"post-upgrade", "broker remove"},

@@ -1,5 +1,5 @@
 // Package reason recognizes the refusals that share their error code with other refusals. Clients depend on these codes,
-// and the commands also talk to Apache Kafka and to older releases, so only the message tells the refusals apart.
+// and the commands also talk to Apache Kafka, so only the message tells the refusals apart.
 // Add nothing here that a code can express.
 package reason
 
@@ -16,8 +16,6 @@ const (
 	NotShareGroup Reason = " is not a share group."
 	// SourceUnreachable is a status 400 of POST /follow.
 	SourceUnreachable Reason = " cannot reach the source"
-	// ForwardUnknown is a status 400 of POST /follow, from release 0.7.0 or earlier. COMPAT(0.7)
-	ForwardUnknown Reason = `unknown field "forward"`
 )
 
 // In reports whether a broker's error message gives this reason.

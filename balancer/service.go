@@ -17,7 +17,7 @@ import (
 )
 
 // commandCall carries the requests for /balance to the controller.
-var commandCall = rpc.DefineAs[command, response](rpc.ErrorInResult, "balanceCommand")
+var commandCall = rpc.DefineAs[command, response](rpc.Question, "balanceCommand")
 
 // What a command asks for.
 const (
@@ -106,10 +106,7 @@ func (b *Balancer) sendOnce(ctx context.Context, c command) (r response, err err
 	}
 	ctx, stop := rpc.While(ctx, b.Cluster.Await, func(img *metadata.Image) bool { return img.ControllerID() == id })
 	defer stop()
-	switch r, err = commandCall.Ask(ctx, b.Calls, id, c); {
-	case rpc.AllAre(err, rpc.ErrUnknownCall): // COMPAT(0.3)
-		err = rpc.Errorf(kerr.UnsupportedVersion, "the controller, node %d, is not upgraded yet, and its version has no balancer", id)
-	case rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall):
+	if r, err = commandCall.Ask(ctx, b.Calls, id, c); rpc.AllAre(err, rpc.ErrNoResponse, rpc.ErrUnknownCall) {
 		err = fmt.Errorf("ask the controller, node %d: %w", id, err)
 	}
 	return r, err

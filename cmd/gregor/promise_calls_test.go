@@ -23,7 +23,7 @@ import (
 // TestPromisedCalls lists what nodes send each other, by the names and types in the JSON. The names in Go may change.
 func TestPromisedCalls(t *testing.T) {
 	layouts := map[rpc.Layout]string{
-		{}: "standard", rpc.Flat: "flat", rpc.Question: "question", rpc.WrappedResult: "wrapped result", rpc.ErrorInResult: "error in result",
+		{}: "standard", rpc.Flat: "flat", rpc.Question: "question", rpc.WrappedResult: "wrapped result",
 	}
 	var w jsonWalk
 	for _, part := range rpc.Parts() {

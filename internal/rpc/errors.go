@@ -14,8 +14,8 @@ var (
 	ErrNoResponse = errors.New("no response")
 	// ErrNotSent is the cause of an ErrNoResponse if the node cannot have received the request, so that the outcome is known.
 	ErrNotSent = errors.New("not sent")
-	// ErrUnknownCall says that a node has no handler for a call: it runs an older release, or lacks the role or the setting
-	// that the call needs. The error is also an UNSUPPORTED_VERSION.
+	// ErrUnknownCall says that a node has no handler for a call: it lacks the role or the setting that the call needs, or the
+	// call is newer than the node's release. The error is also an UNSUPPORTED_VERSION.
 	ErrUnknownCall = errors.New("does not know the call")
 	// ErrObsolete says that the state of the cluster for which a request was made has ended.
 	ErrObsolete = errors.New("the request is obsolete")

@@ -11,8 +11,8 @@
 // by the text. Whether the handler runs on this node or on another one, the caller sees the same code and the same text.
 //
 // Nodes of different releases call each other during an upgrade. Therefore the name, the layout and the JSON fields of a
-// released call must not change, and a new field must be one that older nodes may ignore. release/promise/calls.txt lists
-// the released calls. older.go has everything that exists only for older releases.
+// released call must not change, and a new field must be one that the previous release may ignore. release/promise/calls.txt
+// lists the released calls.
 package rpc
 
 import (

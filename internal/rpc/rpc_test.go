@@ -15,7 +15,7 @@ import (
 
 type count struct{ N int }
 
-var layouts = map[string]Layout{"standard": standard, "Flat": Flat, "Question": Question, "WrappedResult": WrappedResult, "ErrorInResult": ErrorInResult}
+var layouts = map[string]Layout{"standard": standard, "Flat": Flat, "Question": Question, "WrappedResult": WrappedResult}
 
 // connected returns the routers of the nodes 0 to n-1, which reach each other.
 func connected(n int) []*Router {

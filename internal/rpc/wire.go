@@ -57,22 +57,20 @@ func (l Layout) decodeRequest(m *request, req any) error {
 	switch {
 	case l.flat:
 		return json.Unmarshal(m.whole, req)
-	case !l.nested:
-		return json.Unmarshal(m.Args, req)
-	case m.Question == nil:
-		return nil // COMPAT(0.4): older releases leave out a request that is all zero
+	case l.nested:
+		return json.Unmarshal(m.Question, req)
 	}
-	return json.Unmarshal(m.Question, req)
+	return json.Unmarshal(m.Args, req)
 }
 
 func (l Layout) encodeResponse(resp any, failure error) []byte {
 	if failure != nil {
-		return l.encodeError(failure)
+		return encodeError(failure)
 	}
 	body, err := json.Marshal(resp)
 	switch {
 	case err != nil:
-		return l.encodeError(fmt.Errorf("encode the response: %w", err))
+		return encodeError(fmt.Errorf("encode the response: %w", err))
 	case l.flat:
 		return body
 	case l.wrapped:
@@ -83,9 +81,8 @@ func (l Layout) encodeResponse(resp any, failure error) []byte {
 	return fmt.Appendf(nil, `{"results":%s}`, body)
 }
 
-func (l Layout) encodeError(failure error) []byte {
+func encodeError(failure error) []byte {
 	r := response{Code: codeOf(failure), Text: failure.Error()}
-	r.Result = l.errorForOlderCallers(r.Code, r.Text)
 	// The code's own text is left out. But UNSUPPORTED_VERSION without a text would say that there is no handler.
 	if r.Text == errorOf(r.Code, "").Error() && r.Code != kerr.UnsupportedVersion.Code {
 		r.Text = ""
@@ -110,11 +107,14 @@ func (l Layout) decodeResponse(message []byte, resp any) error {
 		return errorOf(r.Code, r.Text)
 	case l.flat:
 		body = message
-	case l.nested:
-		var err error
-		if body, err = l.valueIn(r.Result); err != nil {
-			return err
+	case l.wrapped:
+		var wrapper struct{ Value json.RawMessage }
+		if err := json.Unmarshal(r.Result, &wrapper); err != nil {
+			return unreadable(err)
 		}
+		body = wrapper.Value
+	case l.nested:
+		body = r.Result
 	}
 	if body == nil {
 		return unreadable(errors.New("it has neither a result nor an error"))

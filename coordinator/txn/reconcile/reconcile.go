@@ -51,7 +51,7 @@ var (
 	verdictCall     = rpc.DefineAs[verdictRequest, bool](rpc.WrappedResult, "transactionVerdict")
 	examineCall     = rpc.DefineAs[examineRequest, examined](rpc.WrappedResult, "examineTransactions")
 	repairCall      = rpc.DefineAs[verdictRequest, appliedVerdict](rpc.WrappedResult, "repairTransactions")
-	transactionCall = rpc.DefineAs[transactionRequest, transactionResponse](rpc.ErrorInResult, "transaction")
+	transactionCall = rpc.DefineAs[transactionRequest, transactionResponse](rpc.Question, "transaction")
 )
 
 // Options are the parts of the broker that a Reconciler works on.

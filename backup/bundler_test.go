@@ -23,7 +23,7 @@ func TestCompactionOfATransactionThatWasOpenAtTheCutIsNoticed(t *testing.T) {
 	logs := openLogs(t, vfs.NewMem(), 1)
 	log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, labTopic, cfg)
 	must(t, err)
-	must(t, log.SetCompactionRules(true))
+	must(t, log.EnableCompactionRules())
 	now := time.Now().UnixMilli()
 	params := protocol.BatchParams{BaseTimestamp: now, Transactional: true, Producer: &protocol.Producer{ID: 7, BaseSequence: -1}}
 	for _, batch := range [][]byte{

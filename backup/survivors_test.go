@@ -195,7 +195,7 @@ func TestARestoreContinuesFarAboveTheEpochsOfAnEarlierRestore(t *testing.T) {
 func TestABuiltLogHasTheOriginOfTheLogsThatSurvive(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.produce(0, "a", "b")
-		must(t, l.log(0).SetCompactionRules(true))
+		must(t, l.log(0).EnableCompactionRules())
 		must(t, l.log(0).ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(0) }))
 		disk := vfs.NewMem()
 		logs := openLogs(t, disk, 1)

@@ -30,8 +30,6 @@ type compactedReplica struct {
 	maxBytes int
 	// processes are the broker epochs of all brokers.
 	processes map[int32]int64
-	// lostCheckpoint has it report its log start as its high watermark.
-	lostCheckpoint bool
 	// startOvers outlives the process.
 	startOvers startOverCounts
 }
@@ -163,9 +161,6 @@ func (r *compactedReplica) fetch(leader *compactedReplica) bool {
 	}
 	defer res.Slice.Release()
 	got := Fetched{HighWatermark: res.HighWatermark, LogStart: res.LogStartOffset, Diverging: res.Diverging, Compaction: res.Compaction, StartOver: res.StartOver}
-	if leader.lostCheckpoint {
-		got.HighWatermark = got.LogStart
-	}
 	f := newFetcher(nil, fetchConfig{}, nil, zerolog.Nop())
 	if got.Diverging != nil || got.StartOver != compaction.None {
 		if err := f.handle(context.Background(), n, &got); err != nil {

@@ -55,7 +55,7 @@ func (h *randomHistory) run() {
 			h.t.Logf("after %q", h.events)
 		}
 	}()
-	raiseFeature(h.replicas...)
+	enableRules(h.replicas...)
 	for _, r := range h.replicas {
 		cfg := r.log.Load().Config()
 		cfg.SegmentBytes, r.maxBytes = 150+h.rng.Int64N(300), 1+h.rng.IntN(300)
@@ -239,7 +239,7 @@ func (h *randomHistory) restart(r *compactedReplica) {
 	}
 	log.SetConfig(cfg)
 	r.start(r.env.nodeID)
-	raiseFeature(r)
+	enableRules(r)
 	h.assign(r, []int32{1, 2, 3})
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// raiseFeature makes the replicas follow the rules of internal/compaction.
-func raiseFeature(replicas ...*compactedReplica) {
+// enableRules makes the replicas follow the rules of internal/compaction.
+func enableRules(replicas ...*compactedReplica) {
 	for _, r := range replicas {
 		if err := r.enableCompactionRules(); err != nil {
 			r.t.Fatal(err)
@@ -23,7 +23,7 @@ func raiseFeature(replicas ...*compactedReplica) {
 func withRules(t *testing.T, test func(a, b, c *compactedReplica)) {
 	t.Helper()
 	withReplicas(t, func(a, b, c *compactedReplica) {
-		raiseFeature(a, b, c)
+		enableRules(a, b, c)
 		test(a, b, c)
 	})
 }
@@ -185,7 +185,7 @@ func TestCopyOfACompactedLogKnowsWhereEpochsBegin(t *testing.T) {
 // Compaction leaves no record of epoch 0. The returning replica has an uncommitted record of epoch 1 at an offset of epoch 0.
 func TestCopyOfACompactedLogKnowsEpochZero(t *testing.T) {
 	withReplicasInEpoch(t, 0, func(a, b, c *compactedReplica) {
-		raiseFeature(a, b, c)
+		enableRules(a, b, c)
 		a.put("key", "old")
 		elect(1, b, a, c)
 		b.put("uncommitted", "v")
@@ -206,7 +206,7 @@ func TestCopyThatBeganUnderTheOldRulesMeetsForeignGaps(t *testing.T) {
 		b.catchUp(a)
 		a.put("deleted", "")
 		a.daysPass()
-		raiseFeature(a, b, c) // in the same leader epoch
+		enableRules(a, b, c) // in the same leader epoch
 		b.catchUp(a)
 		b.want(1, "kept")
 		b.wantReason(compaction.ForeignGap)
@@ -220,7 +220,7 @@ func TestGapsOfTheOldRulesAreForeign(t *testing.T) {
 		b.catchUp(a)
 		a.put("deleted", "")
 		a.daysPass()
-		raiseFeature(a, b, c)
+		enableRules(a, b, c)
 		c.catchUp(a) // a first copy from one leader misses nothing
 		c.want(0, "kept")
 		elect(2, c, a, b)
@@ -239,7 +239,7 @@ func TestFirstCleanFindsNoForeignGaps(t *testing.T) {
 		a.put("key", "old")
 		a.put("deleted", "")
 		a.put("key", "new")
-		raiseFeature(a, b, c)
+		enableRules(a, b, c)
 		elect(2, a, b, c)
 		a.daysPassWith(c)
 		b.catchUp(a)
@@ -294,7 +294,7 @@ func TestFetcherHearsOfTheRulesWithoutTheRoleLock(t *testing.T) {
 			}
 		}
 		b.following.Load().resendPosition.Store(&resend)
-		if raiseFeature(b); !unlocked {
+		if enableRules(b); !unlocked {
 			t.Error("the fetcher was not called, or was called under the role lock")
 		}
 	})
@@ -319,7 +319,7 @@ func TestFirstCopyPassesAForeignGapInTheActiveSegment(t *testing.T) {
 		withReplicas(t, func(a, b, _ *compactedReplica) {
 			a.copyWithGap(compact)
 			b.setConfig(a.log.Load().Config())
-			raiseFeature(a, b)
+			enableRules(a, b)
 			elect(2, a, b)
 			a.logs.Clean(time.Now())
 			b.fetch(a)

@@ -293,7 +293,7 @@ func (p *Partition) skipGap(from, to int64, epoch int32) error {
 	empty := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: epoch, BaseTimestamp: -1}, nil))
 	empty.SetBaseOffset(to - 1)
 	f := &Fetched{Records: empty, HighWatermark: to, LogStart: l.copying.sourceStart}
-	if p.admitByClock(log, f) != nil {
+	if l.admitByClock(log, f) != nil {
 		return l.copyAgain(log, compaction.Lag)
 	}
 	return l.takeFromSource(log, f, false)

@@ -3,59 +3,16 @@ package replication
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/storage"
 )
 
-// The leader of a shadow can miss tombstones and markers as a follower can, and decides by the clock (compaction_legacy.go).
-// Two things differ. The source keeps nothing for a link that lags. And the shadow's own followers have the same stale
-// records, in the source's leader epochs, so they notice no divergence once the leader has copied beyond their log ends. So the
+// The leader of a shadow starts over if it may have missed tombstones or markers (mirror_clock.go). The shadow's own followers have the
+// same stale records, in the source's leader epochs, so they notice no divergence once the leader has copied beyond their log ends. So the
 // leader waits for the members of the ISR to be empty, and its new origin makes the other followers start over (rule C4).
 
 var errAwaitsFollowers = errors.New("the partition waits for its followers to report an empty log")
-
-// deleteRetentionMs is for how long the sender of a response may have kept tombstones. A source may have lowered the setting during an
-// interruption, and the copied setting arrives later than the records.
-func deleteRetentionMs(log *storage.Log, f *Fetched) int64 {
-	if f.SourceDeleteRetentionMs != nil {
-		return min(log.Config().DeleteRetentionMs, *f.SourceDeleteRetentionMs)
-	}
-	return log.Config().DeleteRetentionMs
-}
-
-// laggedPastRemoval reports whether a shadow that was complete has lagged for delete.retention.ms, and now meets a gap.
-// A first copy does not count, because a second one would take as long. The caller holds role.
-func (l *leadership) laggedPastRemoval(log *storage.Log, f *Fetched) bool {
-	l.mu.Lock()
-	wasWhole, lag := l.copying.wasWhole, l.env.elapsed()-l.copying.caughtUp
-	l.mu.Unlock()
-	if !wasWhole || log.LatestEpoch() == NoEpoch || lag.Milliseconds() < deleteRetentionMs(log, f) {
-		return false
-	}
-	gap, found := firstRemoval(log, f.Records)
-	return found && gap < f.HighWatermark
-}
-
-// mostSourceTimestampsAhead is Kafka 4's default for message.timestamp.after.max.ms. By Kafka 3's, which is unlimited, every log is old.
-const mostSourceTimestampsAhead = time.Hour
-
-// timestampsAheadMs is how much older than its timestamp the newest record may be. The leader of a shadow that was complete has measured
-// its lag, and needs no such margin. The caller holds role.
-func (p *Partition) timestampsAheadMs(log *storage.Log) int64 {
-	accepted := log.Config().TimestampAfterMaxMs
-	l := p.leadership.Load()
-	if l == nil {
-		return accepted
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.copying.wasWhole {
-		return 0
-	}
-	return min(accepted, mostSourceTimestampsAhead.Milliseconds())
-}
 
 // copyAgain sets the log of a shadow's leader aside. The source has lost nothing, so no record counts as truncated. The new leader
 // epoch makes coordinators replay the log again. The caller holds role exclusively.

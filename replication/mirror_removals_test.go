@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -126,5 +128,62 @@ func TestOldShadowPassesTheGapOfARestoreUnlessCompacted(t *testing.T) {
 		if err := s.take(1000, 3, &Fetched{Records: records, HighWatermark: 200}); !errors.Is(err, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+// slowShadow is a compacted shadow whose clocks the test sets.
+type slowShadow struct {
+	*testShadow
+	now time.Time
+}
+
+func newSlowShadow(t *testing.T) *slowShadow {
+	t.Helper()
+	began := time.Now()
+	s, cfg := &slowShadow{newShadow(t, 1), began}, storage.DefaultLogConfig()
+	s.env.now, s.env.elapsed = func() time.Time { return s.now }, func() time.Duration { return s.now.Sub(began) }
+	cfg.Compact, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = true, time.Minute.Milliseconds(), 0
+	s.setConfig(cfg)
+	return s
+}
+
+func (s *slowShadow) getsAt(offset int64, written time.Time) error {
+	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: offset, LeaderEpoch: 5, BaseTimestamp: written.UnixMilli()}, []protocol.Record{{Key: []byte("k")}})
+	return s.take(s.LeaderEpoch(), s.Snapshot().LogEnd, &Fetched{Records: b, HighWatermark: 100})
+}
+
+// A source's throttle can leave a partition out of all responses for a long time.
+func TestFirstCopyOfAShadowLastsWhileItIsInTheSession(t *testing.T) {
+	for inSession, want := range map[bool]error{true: nil, false: mustStartOver{compaction.Lag}} {
+		s := newSlowShadow(t)
+		if err := s.getsAt(0, s.now); err != nil {
+			t.Fatal(err)
+		}
+		f := newFetcher(nil, fetchConfig{}, nil, zerolog.Nop())
+		if f.follow(s.Partition, s.LeaderEpoch()); inSession {
+			f.locate(f.changed[0], new(FetchRequest))
+		}
+		for range 10 {
+			s.now, f.confirmed = s.now.Add(time.Minute), time.Time{}
+			f.processResponse(t.Context(), &FetchResponse{SessionID: 9}, 1)
+		}
+		if err := s.getsAt(10, s.now); !errors.Is(err, want) {
+			t.Errorf("in the session: %t: %v", inSession, err)
+		}
+	}
+}
+
+// A record with a timestamp in the future makes the log look young as soon as it is appended.
+func TestOldShadowStaysSuspectUntilItHasCaughtUp(t *testing.T) {
+	s := newSlowShadow(t)
+	if err := s.getsAt(0, s.now.Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	s.catchUp.unbroken.Store(nil) // as a restart does
+	if err := s.getsAt(1, s.now.Add(time.Hour)); err != nil {
+		t.Fatalf("no gap: %v", err)
+	}
+	if err := s.getsAt(10, s.now); !errors.Is(err, mustStartOver{compaction.Lag}) {
+		t.Errorf("a gap: %v", err)
 	}
 }

@@ -304,7 +304,9 @@ func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *Read
 		// This is a delayed request from a process that has been replaced.
 		return kerr.NotLeaderForPartition
 	}
-	res.Compaction = l.stateFor(o, own, res)
+	if own != nil {
+		res.Compaction = l.stateFor(o, own, res)
+	}
 	if res.Late = o.Turn < r.Turn; res.Late {
 		return nil
 	}
@@ -312,9 +314,7 @@ func (l *leadership) progressed(o *ReadOptions, own *compaction.State, res *Read
 	before := *r
 	*r = r.Fetched(o.Offset, o.LogStart, res.LogEndOffset, l.state.leaderEpoch, o.BrokerEpoch, l.env.clockMs())
 	r.Turn, r.KeptUpMs = o.Turn, 0
-	if own == nil {
-		l.noteLag(r.ID, o.Offset, r.LastFetchMs)
-	} else {
+	if own != nil {
 		l.noteClean(r, o, own)
 	}
 	if !slices.Contains(l.state.isr, r.ID) {

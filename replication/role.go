@@ -33,7 +33,7 @@ func newPartition(env *environment, topic string, id storage.TopicID, index int3
 	if log != nil {
 		p.logEnd = log.LogEndOffset()
 		p.watermark.Store(log.HighWatermark())
-		log.KeepRemovalsFrom(p.firstNeededRemoval)
+		log.KeepRemovalsFrom(func() int64 { return offsetAt(&p.tier.removalsFrom) })
 		log.SetReplicas(cleanerView{p})
 	}
 	return p

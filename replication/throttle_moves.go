@@ -30,7 +30,7 @@ const (
 	// maxMoveAllowance is how long an unused limit is saved up. A leader looks at a waiting follower again only when the
 	// follower's fetch times out, and that time must not be lost.
 	maxMoveAllowance = time.Second
-	// maxMoveDebt keeps the pauses under a tiny limit below maxCopyPause.
+	// maxMoveDebt bounds the pauses under a tiny limit.
 	maxMoveDebt = time.Minute
 )
 

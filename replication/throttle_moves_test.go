@@ -37,10 +37,10 @@ func TestMovesShareTheLimitAndProducersComeOnTop(t *testing.T) {
 	}
 }
 
-func TestATinyLimitDoesNotInterruptACopy(t *testing.T) {
+func TestATinyLimitPausesACopyOnlyBriefly(t *testing.T) {
 	throttle := newMoveThrottle(func() time.Duration { return 0 })
 	throttle.setLimit(1)
-	if pause := throttle.charge(10 << 20); pause == 0 || pause >= new(environment).maxCopyPause() {
+	if pause := throttle.charge(10 << 20); pause == 0 || pause >= 2*time.Minute {
 		t.Errorf("a pause of %v", pause)
 	}
 }

@@ -16,7 +16,7 @@ func TestACleanWithoutFileDescriptorsLeavesTheDirectoryOnline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewFaulty(vfs.NewMem(), nil)
 		m, l := openCompact(t, fs, "/data", compactConfig(200), CleanerConfig{})
-		if err := l.SetCompactionRules(true); err != nil {
+		if err := l.EnableCompactionRules(); err != nil {
 			t.Fatal(err)
 		}
 		for range 20 {

@@ -46,7 +46,7 @@ func readOneBatch(t *testing.T, l *Log, offset int64) protocol.Batch {
 func TestNoBatchLacksTheFlagOfAnOpenTransaction(t *testing.T) {
 	m, leader := openCompact(t, vfs.NewMem(), "/data", compactConfig(300), CleanerConfig{})
 	_, follower := openCompact(t, vfs.NewMem(), "/data", compactConfig(1<<20), CleanerConfig{})
-	must(t, leader.SetCompactionRules(true))
+	must(t, leader.EnableCompactionRules())
 	write := func(batch []byte) {
 		checked, err := leader.Check(batch, AppendOptions{Origin: Coordinator})
 		must(t, err)

@@ -171,7 +171,7 @@ func TestEndOfAHoldFreesAFullDisk(t *testing.T) {
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.MinCleanableRatio = true, false, smallReserve, 1000, 0
 	v.l.SetConfig(cfg)
 	v.l.SetReplicas(others)
-	must(t, v.l.SetCompactionRules(true))
+	must(t, v.l.EnableCompactionRules())
 	for v.l.Full() == nil {
 		tombstone := protocol.Record{Key: fmt.Appendf(nil, "%030000d", v.l.LogEndOffset())}
 		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: v.now.UnixMilli()}, []protocol.Record{tombstone})

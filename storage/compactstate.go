@@ -55,7 +55,7 @@ type Replicas interface {
 	Cleaned()
 }
 
-// SetReplicas must be called before SetCompactionRules.
+// SetReplicas must be called before EnableCompactionRules.
 func (l *Log) SetReplicas(r Replicas) { l.replicas.Store(&r) }
 
 // Compaction returns the log's state, or nil if the log does not follow the rules. The caller must not change the state. Each
@@ -71,10 +71,9 @@ func (l *Log) OriginEpoch() int32 {
 	return 0
 }
 
-// SetCompactionRules enables or disables the rules. Without them the cleaner works as Kafka's does, and so the stored state is
-// removed. No append may run at the same time.
-func (l *Log) SetCompactionRules(enabled bool) error {
-	if enabled == (l.Compaction() != nil) {
+// EnableCompactionRules makes a log follow the rules. Until then the cleaner works as Kafka's does. No append may run at the same time.
+func (l *Log) EnableCompactionRules() error {
+	if l.Compaction() != nil {
 		return nil
 	}
 	l.housekeepingMu.Lock()
@@ -82,21 +81,12 @@ func (l *Log) SetCompactionRules(enabled bool) error {
 	if err := l.inService(); err != nil {
 		return err
 	}
-	if !enabled && l.hasCompactionFile {
-		if err := removeDurably(l.fs, path.Join(l.path, compactionFile)); err != nil {
-			return l.dir.fail(err)
-		}
-		l.hasCompactionFile = false
-	}
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
 	l.truncations++ // a clean that began under the other rules must not continue
 	l.notes.Store(&cleanerNotes{})
-	if l.gapsSearched.Store(false); enabled {
-		l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
-	} else {
-		l.compaction.Store(nil)
-	}
+	l.gapsSearched.Store(false)
+	l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
 	return nil
 }
 

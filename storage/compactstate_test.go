@@ -52,7 +52,7 @@ func (r *rulesRig) load(mem *vfs.Mem) {
 func (r *rulesRig) start(mem *vfs.Mem) {
 	r.t.Helper()
 	r.load(mem)
-	must(r.t, r.l.SetCompactionRules(true))
+	must(r.t, r.l.EnableCompactionRules())
 }
 
 // write appends batches, commits them, and lets all delete horizons pass.
@@ -286,11 +286,17 @@ func TestDamagedCompactionStateCountsAsMissing(t *testing.T) {
 	must(t, r.checkState())
 }
 
+// dropRules makes the log one that Apache Kafka or an older release works on.
+func (r *rulesRig) dropRules() {
+	r.l.notes.Store(&cleanerNotes{})
+	r.l.compaction.Store(nil)
+}
+
 // An older release ignores the file, and compacts the log.
 func TestCompactionStateOlderThanTheCheckpointHasForeignGaps(t *testing.T) {
 	r := newRulesRig(t, 5)
 	old := r.compactUntilRemoval()
-	must(t, r.l.SetCompactionRules(false))
+	r.dropRules()
 	r.write(30)
 	r.m.Clean(r.now)
 	must(t, r.m.Close(t.Context()))
@@ -328,24 +334,6 @@ func TestCompactionStateMovesWithTheLog(t *testing.T) {
 	if r.l.Dir() != "b" {
 		t.Errorf("the log is in %s", r.l.Dir())
 	}
-}
-
-func TestLoweringTheFeatureDropsTheCompactionState(t *testing.T) {
-	r := newRulesRig(t, 7)
-	r.compactUntilRemoval()
-	must(t, r.l.SetCompactionRules(false))
-	for seed := range uint64(4) {
-		if _, err := r.mem.CrashClone(seed).Stat(r.stateFile()); !errors.Is(err, errNotExist) {
-			t.Fatalf("the file survives a power cut: %v", err)
-		}
-	}
-	r.write(30)
-	r.m.Clean(r.now)
-	if r.load(r.mem.KillClone()); r.l.Compaction() != nil {
-		t.Fatalf("the log has the state %+v", r.l.Compaction())
-	}
-	must(t, r.check(), r.l.SetCompactionRules(true))
-	r.wantState(agreed.State{Foreign: r.end})
 }
 
 // Without markers and transactional flags, a replay of the batches must still find each producer's sequence, and no open transaction.
@@ -406,7 +394,7 @@ func TestCleanerIgnoresUncommittedMarkersAfterARestart(t *testing.T) {
 			must(t, r.appendMarker(10, !commits), r.m.Close(t.Context()), r.openOn(r.mem))
 			r.l.SetHighWatermark(highWatermark)
 			r.l.SetReplicas(onlyReplica{})
-			must(t, r.l.SetCompactionRules(true))
+			must(t, r.l.EnableCompactionRules())
 			r.m.Clean(r.now)
 			must(t, r.l.TruncateTo(highWatermark), r.appendMarker(10, commits))
 			if first := batchesOf(t, r.l)[0]; first.BaseOffset() != 0 || !first.IsTransactional() || first.Count() == 0 {

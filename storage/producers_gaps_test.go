@@ -39,7 +39,7 @@ func TestSequenceBeforeAGapIsUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRulesRig(t, 1)
-			must(t, r.l.SetCompactionRules(false))
+			r.dropRules()
 			batch := func(offset int64, at time.Time, p *protocol.Producer) []byte {
 				params := protocol.BatchParams{BaseOffset: offset, BaseTimestamp: at.UnixMilli(), Producer: p}
 				return protocol.AppendBatch(nil, params, []protocol.Record{{Key: []byte("k"), Value: []byte("v")}})

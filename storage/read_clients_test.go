@@ -80,10 +80,10 @@ func TestClientsGetTheNextRecordAndNoPlaceholder(t *testing.T) {
 	}
 }
 
-// A broker of an older release would serve them to consumers.
+// Apache Kafka would serve them to consumers.
 func TestNoPlaceholdersWithoutTheRules(t *testing.T) {
 	r := newRulesRig(t, 1)
-	must(t, r.l.SetCompactionRules(false))
+	r.dropRules()
 	for range 20 {
 		r.writeEpoch(3)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// This file serves the replicas that decide by the clock whether they have missed a tombstone or a transaction marker; see
-// replication/compaction_legacy.go.
+// This file serves the replicas that must find out whether they have missed a tombstone or a transaction marker; see
+// replication/mirror_clock.go.
 
 // AgeOfEndMs is the longest time that may have passed since the leader got the log's newest record, if its timestamp was at most
 // aheadMs ahead of the leader's clock.

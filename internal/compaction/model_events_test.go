@@ -219,7 +219,7 @@ func (m *model) losses(i int, follower *replica) {
 	}
 }
 
-// featureChanges follows SetCompactionRules in package storage.
+// featureChanges is the change of the rules that a broker of release 0.8.0 makes.
 func (m *model) featureChanges(i int, r *replica) {
 	change := func(_ *cluster, r *replica) {
 		r.legacy, r.state, r.beganEmpty = !r.legacy, packedState{}, r.beganEmpty && m.keepsOneSource

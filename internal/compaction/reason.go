@@ -10,8 +10,7 @@ const (
 	LostBasis
 	OtherOrigin
 	ForeignGap
-	// Lag is the reason of a replica that decides by the clock: the leader of a mirror topic, or any replica before the
-	// cluster has enabled these rules.
+	// Lag is the reason of the leader of a mirror topic, which decides by the clock.
 	Lag
 	// Reasons is the number of reasons, including None.
 	Reasons

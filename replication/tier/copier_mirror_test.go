@@ -119,7 +119,7 @@ func TestABackupFromBeforeTheLogsOriginIsCopiedAgain(t *testing.T) {
 		l.wait(time.Minute)
 		old := l.key()
 		l.elect(1)
-		l.must(l.log().SetCompactionRules(true))
+		l.must(l.log().EnableCompactionRules())
 		l.must(l.log().ChangeCompaction(func(s compaction.State) compaction.State { return s.NewOrigin(l.epoch) }))
 		l.wait(time.Minute)
 		next := l.key()

@@ -2,22 +2,7 @@ package metadata
 
 import "strings"
 
-// NodesUse reports whether a broker that is up, or an active controller before version 0.6.0, reaches brokers at a
-// listener. A node of an earlier version does not say which it uses, so it may be any. The node
-// that asks is left out. COMPAT(0.5)
-func (i *Image) NodesUse(listener string, asking int32) bool {
-	uses := func(id int32, own string) bool {
-		return id != asking && (own == "" || strings.EqualFold(own, listener))
-	}
-	for _, b := range i.regs {
-		if b.liveRev != 0 && uses(b.id, b.live.Listener) {
-			return true
-		}
-	}
-	return i.controller.fence != 0 && !i.controller.record.TakesOffers && uses(i.controller.record.ID, i.controller.record.Listener)
-}
-
-// BrokersUse is NodesUse for brokers that say which listener they use. Such a broker takes every client
+// BrokersUse reports whether a running broker other than asking reaches brokers at a listener. Such a broker takes every client
 // of that listener for a node.
 func (i *Image) BrokersUse(listener string, asking int32) bool {
 	for _, b := range i.regs {
@@ -42,11 +27,10 @@ func (i *Image) BrokersGoingBy(name string) (ids []int32) {
 	return ids
 }
 
-// OffersConnections reports whether a running broker opens the connections on which separate controllers call it, as brokers do from
-// version 0.6.0 on. It also returns the name of the broker's inter-broker listener.
-func (i *Image) OffersConnections(id int32) (listener string, offers bool) {
+// InterBrokerListener returns the name of the listener at which a broker reaches brokers, or "" if the broker does not run.
+func (i *Image) InterBrokerListener(id int32) string {
 	if s := i.brokerState(id); s != nil && s.alive() {
-		return s.live.Listener, s.live.Offers
+		return s.live.Listener
 	}
-	return "", false
+	return ""
 }

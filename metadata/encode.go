@@ -24,10 +24,6 @@ type controllerRecord struct {
 	ID          int32  `json:"id"`
 	Incarnation textID `json:"incarnation"`
 	Address     string `json:"address,omitempty"`
-	// Listener is as in liveRecord.
-	Listener string `json:"listener,omitempty"`
-	// TakesOffers says that a separate controller uses Listener only for brokers without liveRecord.Offers.
-	TakesOffers bool `json:"takesOffers,omitempty"`
 	// Release is as in liveRecord.
 	Release int `json:"release,omitempty"`
 	controllerAnnouncements
@@ -50,38 +46,35 @@ type topicRecord struct {
 	Shards   int32  `json:"shards,omitempty"`
 	Unsigned bool   `json:"unsigned,omitempty"`
 	// Source may be ignored by older readers.
-	Source SourceHistory `json:"source,omitzero"`
-	// A controller of version 0.5 drops StrictSinceMs when it changes the topic, which only makes retention more careful. COMPAT(0.5)
-	StrictSinceMs int64 `json:"strictSinceMs,omitempty"`
+	Source        SourceHistory `json:"source,omitzero"`
+	StrictSinceMs int64         `json:"strictSinceMs,omitempty"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.
 func (r topicRecord) fromSource() bool { return r.Link != "" || r.Shards != 0 }
 
 type partitionRecord struct {
-	V              int     `json:"v"`
-	Leader         int32   `json:"leader"`
-	LeaderEpoch    int32   `json:"leaderEpoch"`
-	PartitionEpoch int32   `json:"partitionEpoch"`
-	Replicas       []int32 `json:"replicas"`
-	ISR            []int32 `json:"isr"`
-	ELR            []int32 `json:"elr,omitempty"`
-	LastKnownELR   []int32 `json:"lastKnownElr,omitempty"`
-	Adding         []int32 `json:"adding,omitempty"`
-	Removing       []int32 `json:"removing,omitempty"`
-	Recovering     bool    `json:"recovering,omitempty"`
-	SchemaIDFloor  int32   `json:"schemaIdFloor,omitempty"`
-	RecoveryEpoch  int32   `json:"recoveryEpoch,omitempty"`
-	Reassigned     bool    `json:"reassigned,omitempty"`
-	LogsLost       bool    `json:"logsLost,omitempty"`
-	MoveReason     string  `json:"move,omitempty"`
-	Vacated        []int32 `json:"vacated,omitempty"`
-	Bypassed       []int32 `json:"bypassed,omitempty"`
-	GivingBack     bool    `json:"givingBack,omitempty"`
-	// A controller of version 0.4 drops StandIns, and the healed replicas then stay where they are. COMPAT(0.4)
-	StandIns []StandIn `json:"standIns,omitempty"`
-	// It also drops MovedFrom, and a cancellation then leaves the replicas in the order of the move.
-	MovedFrom []int32 `json:"movedFrom,omitempty"`
+	V              int       `json:"v"`
+	Leader         int32     `json:"leader"`
+	LeaderEpoch    int32     `json:"leaderEpoch"`
+	PartitionEpoch int32     `json:"partitionEpoch"`
+	Replicas       []int32   `json:"replicas"`
+	ISR            []int32   `json:"isr"`
+	ELR            []int32   `json:"elr,omitempty"`
+	LastKnownELR   []int32   `json:"lastKnownElr,omitempty"`
+	Adding         []int32   `json:"adding,omitempty"`
+	Removing       []int32   `json:"removing,omitempty"`
+	Recovering     bool      `json:"recovering,omitempty"`
+	SchemaIDFloor  int32     `json:"schemaIdFloor,omitempty"`
+	RecoveryEpoch  int32     `json:"recoveryEpoch,omitempty"`
+	Reassigned     bool      `json:"reassigned,omitempty"`
+	LogsLost       bool      `json:"logsLost,omitempty"`
+	MoveReason     string    `json:"move,omitempty"`
+	Vacated        []int32   `json:"vacated,omitempty"`
+	Bypassed       []int32   `json:"bypassed,omitempty"`
+	GivingBack     bool      `json:"givingBack,omitempty"`
+	StandIns       []StandIn `json:"standIns,omitempty"`
+	MovedFrom      []int32   `json:"movedFrom,omitempty"`
 }
 
 type endpointRecord struct {
@@ -108,12 +101,11 @@ type regRecord struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Degraded is Broker.Marked.
 	Degraded Degradation `json:"degraded,omitempty"`
-	// Failed is the mark of DeclareFailed. A controller of an earlier version drops it. COMPAT(0.3)
+	// Failed is the mark of DeclareFailed.
 	Failed bool `json:"failed,omitempty"`
 	// Stamp is the lowest broker epoch in the stamps of the log directories.
 	Stamp int64 `json:"stamp,omitempty"`
-	// Stamped are the replicas whose own directory has a current stamp although Stamp is outdated. A controller of
-	// version 0.4.0 ignores or drops the list, and so takes the rank from these replicas too. COMPAT(0.4)
+	// Stamped are the replicas whose own directory has a current stamp although Stamp is outdated.
 	Stamped map[textID][]int32 `json:"stamped,omitempty"`
 	// Pending registrations wait for the controller to take the former
 	// incarnation out of its partitions and to grant a broker epoch.
@@ -163,11 +155,9 @@ type liveRecord struct {
 	// IgnoresGroups and ACLLimits are those of Liveness.
 	IgnoresGroups bool      `json:"ignoresGroups,omitempty"`
 	ACLLimits     ACLLimits `json:"aclLimits,omitzero"`
-	// Offers says that the broker opens the connections on which separate controllers call it.
-	Offers bool `json:"offers,omitempty"`
-	// Listener is the one at which it reaches brokers. Earlier versions say nothing of it. COMPAT(0.2)
+	// Listener is the one at which it reaches brokers.
 	Listener string `json:"listener,omitempty"`
-	// TopicDefaults and CommonSettings are those of Liveness. Version 0.4 says nothing of them. COMPAT(0.4)
+	// TopicDefaults and CommonSettings are those of Liveness.
 	TopicDefaults  map[string]string `json:"topicDefaults,omitempty"`
 	CommonSettings map[string]string `json:"commonSettings,omitempty"`
 }

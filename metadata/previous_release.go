@@ -1,7 +1,7 @@
 package metadata
 
-// This file has what nodes of release 0.8.0 must hear from this release, because they know no release number. The two calls in
-// controller/previous_release.go belong to it. compat-tests/upgrade shows what happens without them. COMPAT(0.8)
+// This file has what nodes of release 0.8.0 must hear from this release, because they know no release number. The other files of this
+// name belong to it. compat-tests/upgrade shows what happens without them. COMPAT(0.8)
 
 // brokerAnnouncements are part of a broker's liveness record.
 type brokerAnnouncements struct {
@@ -16,16 +16,22 @@ type brokerAnnouncements struct {
 	DropsEpochZero bool `json:"dropsEpochZero,omitempty"`
 	// Without ValidatesSchemas, the settings for schema validation are rejected.
 	ValidatesSchemas bool `json:"validatesSchemas,omitempty"`
+	// Without Offers, a separate controller dials the broker, and does not use the connections that the broker opens.
+	Offers bool `json:"offers,omitempty"`
 }
 
-var announcedByBrokers = brokerAnnouncements{Release08: true, ACLParts: true, Follows: true, Tiers: true, DropsEpochZero: true, ValidatesSchemas: true}
+var announcedByBrokers = brokerAnnouncements{
+	Release08: true, ACLParts: true, Follows: true, Tiers: true, DropsEpochZero: true, ValidatesSchemas: true, Offers: true,
+}
 
 // controllerAnnouncements are part of the active controller's record.
 type controllerAnnouncements struct {
 	Release08 bool `json:"release08,omitempty"`
+	// Without TakesOffers, a broker without an authorizer takes the clients of its further listeners for nodes.
+	TakesOffers bool `json:"takesOffers,omitempty"`
 }
 
-var announcedByControllers = controllerAnnouncements{Release08: true}
+var announcedByControllers = controllerAnnouncements{Release08: true, TakesOffers: true}
 
 // unnumberedRelease is the release of a node whose record has no number. All releases before 0.8.0 count as 0.
 func unnumberedRelease(release08 bool) int {

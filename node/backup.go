@@ -117,7 +117,7 @@ func (n *Node) dialStore(ctx context.Context, v *config.Values) (metadata.Store,
 		o.Endpoints = append(o.Endpoints, address)
 	}
 	if q.embeds() && len(o.Endpoints) > 1 {
-		o.Dial = n.security.toMembers
+		o.Dial = n.security.toControllers
 	}
 	return dialOrSayWhy(ctx, o)
 }

@@ -90,11 +90,6 @@ func (n *Node) AskForFailures(ctx context.Context, id int32) error {
 	return err
 }
 
-func (n *Node) AddressOf(img *metadata.Image, id int32, listener string) string {
-	address, _ := n.orOffered(nodeAddress)(img, id, listener)
-	return address
-}
-
 // SecondPort returns a node that admits connections as n does, at another address and with one other controller.
 func (n *Node) SecondPort(address, otherController string) *Node {
 	second := &Node{ctx: n.ctx, access: n.access, quorum: &quorum{listener: n.quorum.listener, address: address}}

@@ -23,7 +23,7 @@ func (n *Node) controllerAddress() string {
 }
 
 // stayRegistered tells the cluster where this controller is reached, again whenever that
-// is forgotten. Until the node that decides is of a version that knows of it, that fails.
+// is forgotten.
 func (n *Node) stayRegistered() {
 	l := n.quorum.listener
 	host, text, err := net.SplitHostPort(n.controllerAddress())

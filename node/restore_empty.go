@@ -46,6 +46,6 @@ func LookForClusterData(ctx context.Context, v *config.Values) (ClusterData, err
 	if err := n.secureListeners(v); err != nil {
 		return ClusterData{}, err
 	}
-	others, err := etcd.Survey(ctx, etcd.ServerOptions{Name: q.member, Members: q.members, Dial: n.security.toMembers})
+	others, err := etcd.Survey(ctx, etcd.ServerOptions{Name: q.member, Members: q.members, Dial: n.security.toControllers})
 	return ClusterData{Others: others}, err
 }

@@ -17,7 +17,7 @@ func (n *Node) offerConnections() {
 	b.Run(n.ctx)
 }
 
-// orOffered makes a separate controller use the connections that brokers offer. It dials only brokers before version 0.6.0. COMPAT(0.5)
+// orOffered makes a separate controller use the connections that brokers offer.
 func (n *Node) orOffered(direct addressOf) addressOf {
 	if n.quorum.broker {
 		return direct
@@ -30,15 +30,7 @@ func (n *Node) orOffered(direct addressOf) addressOf {
 		if id == img.ControllerID() && img.ControllerAddress() != "" {
 			return controllerAddress(img, id, listener)
 		}
-		address, known := direct(img, id, listener)
-		own, offers := img.OffersConnections(id)
-		if _, alive := img.Alive(id); !alive { // the metadata no longer says which kind of broker it is
-			offers = !known || n.spares.Knows(b.Incarnation)
-		}
-		if !offers {
-			return address, known
-		}
-		address, _ = brokerAddress(img, id, own)
+		address, _ := brokerAddress(img, id, img.InterBrokerListener(id))
 		return reversedial.Address(b.Incarnation, address), true
 	}
 }

@@ -97,16 +97,23 @@ func TestOfferNeedsClusterAction(t *testing.T) {
 		}
 		return conn
 	}
+	hasSpare := func(process metadata.ID) bool {
+		conn, err := c.Node(1).Parts().Spares.DialBriefly(t.Context(), "tcp", reversedial.Address(process, ""))
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	}
 	var resp kmsg.EnvelopeResponse
 	frame, err := controllerport.ReadRequest(offer("alice", metadata.ID{1}))
 	if err == nil {
 		_, err = protocol.ReadResponse(frame, &resp)
 	}
-	if err != nil || resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code || c.Node(1).Parts().Spares.Knows(metadata.ID{1}) {
+	if err != nil || resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code || hasSpare(metadata.ID{1}) {
 		t.Errorf("the offer of a user: error code %d, %v", resp.ErrorCode, err)
 	}
 	offer("admin", metadata.ID{2})
-	clustertest.Soon(t, "the offer of a node", func() bool { return c.Node(1).Parts().Spares.Knows(metadata.ID{2}) })
+	clustertest.Soon(t, "the offer of a node", func() bool { return hasSpare(metadata.ID{2}) })
 }
 
 func TestOnlyBrokersNeedTheInterBrokerLogin(t *testing.T) {
@@ -119,27 +126,4 @@ func TestOnlyBrokersNeedTheInterBrokerLogin(t *testing.T) {
 	if err := node.Check(t.Context(), c.options(2, "broker")); err == nil || !strings.Contains(err.Error(), "sasl.jaas.config") {
 		t.Errorf("a broker without the login: %v", err)
 	}
-}
-
-// Nodes of version 0.5.0 write the same records, but say nothing of offers.
-func TestControllersDialBrokersDuringAnUpgrade(t *testing.T) {
-	clustertest.Run(t, clustertest.Options{Nodes: 2, Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
-		kvs, revision, err := c.Store.Get(t.Context(), "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := range kvs {
-			kvs[i].Value = []byte(strings.NewReplacer(`,"offers":true`, "", `,"takesOffers":true`, "").Replace(string(kvs[i].Value)))
-		}
-		old, err := metadata.FromKVs(kvs, revision)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if address := c.Node(1).AddressOf(old, 2, "INTERNAL"); address != c.Node(2).Addr("") {
-			t.Errorf("a new controller looks for an old broker at %q", address)
-		}
-		if !old.NodesUse("PLAINTEXT", 2) {
-			t.Error("a new broker rejects the listener that an old controller dials")
-		}
-	})
 }

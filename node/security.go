@@ -24,9 +24,8 @@ import (
 type security struct {
 	listeners map[string]*secure.Listener
 	watcher   *secure.Watcher
-	// toBrokers and toControllers reach the listeners of other nodes. toMembers is how
-	// those controllers reach each other that keep the metadata.
-	toBrokers, toControllers, toMembers dial
+	// toBrokers and toControllers reach the listeners of other nodes. A separate controller dials no broker.
+	toBrokers, toControllers dial
 	// nodes tells the certificates of nodes at the controllers' port; nil without TLS.
 	nodes *secure.NodeCertificates
 	// certificate is metadata.Registration's.
@@ -84,23 +83,23 @@ func (n *Node) secureListeners(v *config.Values) error {
 	if err := s.listeners[strings.ToUpper(v.InterBrokerListener())].CheckOwnCertificate(); err != nil && !n.quorum.alone() {
 		n.log.Warn().Str("listener", v.InterBrokerListener()).Msg(err.Error())
 	}
-	s.toBrokers = n.network.DialContext
-	switch d, err := n.dialer(v, v.InterBrokerListener(), "sasl.mechanism.inter.broker.protocol"); {
-	case err != nil && n.quorum.broker:
-		return err
-	case err != nil: // COMPAT(0.5): a separate controller dials only brokers before version 0.6.0
-		s.toBrokers = func(context.Context, string, string) (net.Conn, error) { return nil, err }
-	case d != nil:
-		s.toBrokers = d.DialContext
+	s.toBrokers, s.toControllers = n.network.DialContext, n.network.DialContext
+	if n.quorum.broker {
+		d, err := n.dialer(v, v.InterBrokerListener(), "sasl.mechanism.inter.broker.protocol")
+		if err != nil {
+			return err
+		}
+		if d != nil {
+			s.toBrokers = d.DialContext
+		}
 	}
-	s.toControllers, s.toMembers = n.network.DialContext, n.network.DialContext
 	if names := v.List("controller.listener.names"); len(names) > 0 {
 		d, err := n.dialer(v, names[0], "sasl.mechanism.controller.protocol")
 		if err != nil {
 			return err
 		}
 		if d != nil {
-			s.toControllers, s.toMembers = d.DialContext, d.DialMember
+			s.toControllers = d.DialContext
 			if n.quorum.listener == nil {
 				s.certificate = d.Certificate()
 			}
@@ -178,7 +177,7 @@ func (s *security) isPlainUser(user string) bool {
 // dialNode reaches another node at the address where it is asked: a controller's own
 // port, or a broker's listener for brokers.
 func (n *Node) dialNode(ctx context.Context, network, address string) (net.Conn, error) {
-	if isControllerAddress(n.controller.Image(), address) {
+	if !n.quorum.broker || isControllerAddress(n.controller.Image(), address) {
 		return n.security.toControllers(ctx, network, address)
 	}
 	return n.security.toBrokers(ctx, network, address)

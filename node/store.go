@@ -74,7 +74,7 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 		o.ACLs = s.takeEarlyACLs
 	}
 	if port != nil {
-		o.PeerListener, o.ClientListener, o.Dial = port.Members(), port.Stores(), s.toMembers
+		o.PeerListener, o.ClientListener, o.Dial = port.Members(), port.Stores(), s.toControllers
 		if _, scram := s.listeners[q.listener.Name].Passwords(); len(scram) > 0 {
 			o.Credentials = s.early.Add
 		}

@@ -50,7 +50,6 @@ func guardOf(t *testing.T, allowEveryone string) *access.Authorizer {
 }
 
 func TestNodesOnOtherListeners(t *testing.T) {
-	const earlierVersion = ""
 	guard, lax := guardOf(t, "false"), guardOf(t, "true")
 	for _, c := range []struct {
 		guard                     *access.Authorizer
@@ -60,14 +59,12 @@ func TestNodesOnOtherListeners(t *testing.T) {
 		{nil, "OWN", "SECURE", "User:node", true},
 		{nil, "SECURE", "SECURE", "User:other-node", true},
 		{nil, "OWN", "SECURE", "User:alice", false},
-		{nil, earlierVersion, "USERS", "User:node", false},
+		{nil, "OWN", "USERS", "User:node", false},
 		{nil, "OLD", "OLD", "User:ANONYMOUS", true},
 		{nil, "OWN", "OLD", "User:ANONYMOUS", false},
-		{nil, earlierVersion, "OLD", "User:ANONYMOUS", true},
 		{guard, "OWN", "SECURE", "User:other-node", true},
 		{guard, "SECURE", "SECURE", "User:node", false},
 		{guard, "OLD", "OLD", "User:ANONYMOUS", false},
-		{guard, earlierVersion, "OLD", "User:ANONYMOUS", false},
 		{lax, "OWN", "SECURE", "User:other-node", true},
 		{lax, "OWN", "SECURE", "User:node", true},
 		{lax, "OWN", "SECURE", "User:alice", false},

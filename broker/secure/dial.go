@@ -110,17 +110,6 @@ func (d *Dialer) Certificate() string {
 	return ""
 }
 
-// DialMember connects one controller's metadata store to another's. If the password is
-// rejected it tries the certificate alone. Only a controller of version 0.3.0 accepts that, and needs it during
-// a rolling upgrade: until it has the metadata, it knows no SCRAM user but its own. COMPAT(0.3)
-func (d *Dialer) DialMember(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := d.DialContext(ctx, network, address)
-	if loginRejected(err) && d.tls != nil && d.tls.now.Load().own != nil {
-		return (&Dialer{tls: d.tls}).DialContext(ctx, network, address)
-	}
-	return conn, err
-}
-
 func loginRejected(err error) bool {
 	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }

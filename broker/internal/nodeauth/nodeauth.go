@@ -35,12 +35,5 @@ func (b Broker) IsNode(listener string, client access.Client) bool {
 // another node uses between brokers: at that node the listener's clients pass anyway.
 // These ways exist so that clusters which depend on them keep working. Do not add to them.
 func (b Broker) passesWithoutACL(listener string, client access.Client) bool {
-	logins, withSASL := b.OwnLogins[listener]
-	switch {
-	case slices.Contains(logins, client.Principal):
-		return true
-	case withSASL && b.Authorizer == nil:
-		return b.Image.BrokersUse(listener, b.ID)
-	}
-	return b.Image.NodesUse(listener, b.ID)
+	return slices.Contains(b.OwnLogins[listener], client.Principal) || b.Image.BrokersUse(listener, b.ID)
 }

@@ -29,7 +29,7 @@ const (
 	firstPause, activePause, longestPause = 10 * time.Millisecond, time.Second, 10 * time.Second
 )
 
-var errDeclined = errors.New("the controller is older than 0.6.0, or does not accept this broker as a node")
+var errDeclined = errors.New("the controller does not accept this broker as a node")
 
 // Broker offers connections to the separate controllers, and serves those that they take. It has one goroutine for each controller, and
 // one for each taken connection.

@@ -31,13 +31,6 @@ func Address(process metadata.ID, hostPort string) string {
 	return metadata.FormatID(process) + "@" + hostPort
 }
 
-// Knows reports whether a process has offered a connection, or was expected to.
-func (c *Controller) Knows(process metadata.ID) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.spares[metadata.FormatID(process)] != nil
-}
-
 // sparesOf forgets the processes that are no longer registered whenever a new process appears.
 func (c *Controller) sparesOf(process string) chan net.Conn {
 	c.mu.Lock()

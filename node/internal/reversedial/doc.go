@@ -7,7 +7,7 @@
 //
 // A broker offers a connection with an empty Envelope request, whose client id names the broker's process. The request is authorized
 // like any call of a node. The controller responds with single bytes: spare once a second, and at last taken. A controller that rejects
-// the request, or is older than 0.6.0, sends an ordinary response, which begins with the byte 0.
+// the request sends an ordinary response, which begins with the byte 0.
 package reversedial
 
 import (

@@ -43,11 +43,11 @@ func afterOffer(respond func(clientID string, conn net.Conn)) DialFunc {
 	}
 }
 
-func TestBrokerBacksOffFromAnOldOrAbsentController(t *testing.T) {
-	old := afterOffer(func(_ string, conn net.Conn) {
+func TestBrokerBacksOffFromARejectingOrAbsentController(t *testing.T) {
+	rejecting := afterOffer(func(_ string, conn net.Conn) {
 		conn.Write(protocol.AppendResponse(nil, 1, kmsg.NewPtrEnvelopeResponse()))
 	})
-	for name, dial := range map[string]DialFunc{"absent": refuse, "old": old} {
+	for name, dial := range map[string]DialFunc{"absent": refuse, "rejecting": rejecting} {
 		synctest.Test(t, func(t *testing.T) {
 			dials := 0
 			b := &Broker{Cluster: unchanging{}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -93,7 +93,7 @@ func TestControllerForgetsEndedProcesses(t *testing.T) {
 		restarting.Incarnation = metadata.ID{2, n}
 		c.sparesOf(metadata.FormatID(restarting.Incarnation))
 	}
-	if len(c.spares) != 2 || !c.Knows(steady.Incarnation) || !c.Knows(restarting.Incarnation) {
+	if len(c.spares) != 2 || c.spares[metadata.FormatID(steady.Incarnation)] == nil || c.spares[metadata.FormatID(restarting.Incarnation)] == nil {
 		t.Errorf("the controller knows %v", c.spares)
 	}
 }

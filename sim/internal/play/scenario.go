@@ -175,11 +175,9 @@ func (sc *scenario) properties(m *machine) []string {
 	switch {
 	case int(m.id) > sc.Brokers:
 		return slices.Concat(lines, sc.ControllerSettings, []string{"process.roles=controller", "listeners=" + forNodes})
-	case sc.Controllers > 0 && formerRelease == nil: // before 0.6.0, a controller had to know the name of the brokers' listener
+	case sc.Controllers > 0: // a controller need not know the name of the brokers' listener
 		lines = append(lines, "process.roles=broker", "listeners=INTERNAL://"+m.address(), "inter.broker.listener.name=INTERNAL",
 			"listener.security.protocol.map=INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT")
-	case sc.Controllers > 0:
-		lines = append(lines, "process.roles=broker", "listeners="+forClients)
 	default:
 		lines = append(lines, "listeners="+forClients+","+forNodes)
 	}

@@ -14,6 +14,8 @@ import (
 type ControllerNode struct {
 	ID int32
 	Endpoint
+	// Release is that of the node when it last registered. Unlike the record of the active controller, this also covers standbys.
+	Release int `json:"release,omitempty"`
 
 	revision int64
 }
@@ -35,9 +37,13 @@ func controllerByID(c ControllerNode, id int32) int { return cmp.Compare(c.ID, i
 type controllerNodeRecord struct {
 	V int `json:"v"`
 	endpointRecord
+	Release int `json:"release,omitempty"`
 }
 
 func (r controllerNodeRecord) version() int { return r.V }
+
+// registeredRelease takes a registration without a number for one of 0.8.0, although the node may be older. STORED(0.8)
+func registeredRelease(release int) int { return cmp.Or(release, 8) }
 
 func controllerNodeKey(id int32) string { return fmt.Sprint(prefixControllers, id) }
 
@@ -52,7 +58,7 @@ func (e *editor) putControllerNode(kv KV) error {
 	}
 	e.delControllerNode(kv.Key)
 	n, _ := slices.BinarySearchFunc(e.img.controllers, id, controllerByID)
-	e.img.controllers = slices.Insert(e.img.controllers, n, ControllerNode{id, Endpoint(r.endpointRecord), kv.ModRevision})
+	e.img.controllers = slices.Insert(e.img.controllers, n, ControllerNode{id, Endpoint(r.endpointRecord), registeredRelease(r.Release), kv.ModRevision})
 	return nil
 }
 
@@ -62,16 +68,22 @@ func (e *editor) delControllerNode(key string) {
 	e.img.controllers = slices.DeleteFunc(slices.Clone(e.img.controllers), func(c ControllerNode) bool { return err == nil && c.ID == id })
 }
 
-// RegisterController notes where a controller is reached.
+// AwaitsRegistration reports whether a call of RegisterController at the active controller would change anything.
+func (i *Image) AwaitsRegistration(c ControllerNode) bool {
+	old := i.Controller(c.ID)
+	return i.ControllerID() >= 0 && (old == nil || old.Endpoint != c.Endpoint || old.Release != c.Release && i.storesReleases())
+}
+
+// RegisterController notes where a controller is reached, and which release it runs.
 func RegisterController(img *Image, c ControllerNode) (Outcome, Plan) {
 	var expect int64
 	if old := img.Controller(c.ID); old != nil {
-		if old.Endpoint == c.Endpoint {
+		if old.Endpoint == c.Endpoint && old.Release == registeredRelease(c.Release) {
 			return Outcome{}, Plan{}
 		}
 		expect = old.revision
 	}
-	value := encode(controllerNodeRecord{V: 1, endpointRecord: endpointRecord(c.Endpoint)})
+	value := encode(controllerNodeRecord{V: 1, endpointRecord: endpointRecord(c.Endpoint), Release: c.Release})
 	return Outcome{}, Plan{Commit: []Change{{Op: Op{Kind: OpPut, Key: controllerNodeKey(c.ID), Value: value}, Expect: expect}}}
 }
 

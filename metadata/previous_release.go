@@ -40,3 +40,6 @@ func unnumberedRelease(release08 bool) int {
 	}
 	return 0
 }
+
+// storesReleases is false while the active controller runs 0.8.0, and so drops the release from another controller's registration.
+func (i *Image) storesReleases() bool { return i.controller.record.release() > 8 }

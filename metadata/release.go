@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Release is the number of this release, such as 9 for 0.9.x. Each broker and the active controller store it in their records.
+// Release is the number of this release, such as 9 for 0.9.x. Each broker and each controller stores it in its record.
 // A cluster can have nodes of two consecutive releases.
 const Release = 9
 

@@ -37,3 +37,33 @@ func TestRecordsHaveWhatThePreviousReleaseReads(t *testing.T) {
 		}
 	}
 }
+
+func TestControllerRegistersUntilItsReleaseIsStored(t *testing.T) {
+	own := ControllerNode{ID: 2, Endpoint: Endpoint{Host: "standby"}, Release: Release}
+	under := func(active controllerRecord, registration []byte) *Image {
+		img, err := FromKVs([]KV{
+			{Key: keyController, Value: encode(active), CreateRevision: 1, ModRevision: 1},
+			{Key: controllerNodeKey(own.ID), Value: registration, CreateRevision: 1, ModRevision: 1},
+		}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return img
+	}
+	unnumbered := encode(controllerNodeRecord{V: 1, endpointRecord: endpointRecord(own.Endpoint)})
+	if under(controllerRecord{V: 1, ID: 1, controllerAnnouncements: announcedByControllers}, unnumbered).AwaitsRegistration(own) {
+		t.Error("the standby would ask a controller of 0.8.0 without end")
+	}
+	upgraded := controllerRecord{V: 1, ID: 1, Release: Release}
+	img := under(upgraded, unnumbered)
+	if got := img.Controller(own.ID).Release; got != 8 || !img.AwaitsRegistration(own) {
+		t.Fatalf("the release is %d, or the standby does not register again", got)
+	}
+	if _, plan := RegisterController(img, ControllerNode{ID: own.ID, Endpoint: own.Endpoint}); len(plan.Commit) > 0 {
+		t.Error("the registration of a standby of 0.8.0 is written twice")
+	}
+	_, plan := RegisterController(img, own)
+	if img = under(upgraded, plan.Commit[0].Value); img.Controller(own.ID).Release != Release || img.AwaitsRegistration(own) {
+		t.Errorf("the registration is %+v", img.Controller(own.ID))
+	}
+}

@@ -22,7 +22,7 @@ func (n *Node) controllerAddress() string {
 	return net.JoinHostPort(host, port)
 }
 
-// stayRegistered tells the cluster where this controller is reached, again whenever that
+// stayRegistered tells the cluster where this controller is reached and which release it runs, again whenever that
 // is forgotten.
 func (n *Node) stayRegistered() {
 	l := n.quorum.listener
@@ -36,11 +36,10 @@ func (n *Node) stayRegistered() {
 		n.log.Error().Err(err).Msg("this controller does not know its own port")
 		return
 	}
-	own := metadata.ControllerNode{ID: n.id, Endpoint: metadata.Endpoint{Listener: l.Name, Host: host, Port: int32(port), Security: l.Protocol}}
-	missing := func(img *metadata.Image) bool {
-		c := img.Controller(own.ID)
-		return img.ControllerID() >= 0 && (c == nil || c.Endpoint != own.Endpoint)
+	own := metadata.ControllerNode{
+		ID: n.id, Endpoint: metadata.Endpoint{Listener: l.Name, Host: host, Port: int32(port), Security: l.Protocol}, Release: metadata.Release,
 	}
+	missing := func(img *metadata.Image) bool { return img.AwaitsRegistration(own) }
 	for n.controller.Await(n.ctx, missing) == nil {
 		result, err := n.controller.RegisterController(n.ctx, own)
 		if err == nil {

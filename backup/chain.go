@@ -63,7 +63,7 @@ func (c *chain) describe(restoreRange *Cut) {
 func (p *heldPartition) resume(ctx context.Context, own chain, start int64, job *bundleJob) chain {
 	empty := emptyChain(p.LeaderEpoch, p.key, start)
 	found := own
-	if own.leaderEpoch != p.LeaderEpoch || !own.usable(job.Floor) || own.inherited > 0 && !job.Spans {
+	if own.leaderEpoch != p.LeaderEpoch || !own.usable(job.Floor) {
 		if empty.end >= p.Offset {
 			return empty // the previous restore point need not be read
 		}

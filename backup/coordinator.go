@@ -339,8 +339,8 @@ func (t *term) prepareAll(ctx context.Context, name string, hadRecords bool) (re
 		t.o.Log.Warn().Msg("records are still backed up, although no running broker sets remote.backup.enable; " +
 			"set remote.backup.enable=false on all brokers to end the backup, or true to keep it")
 	}
-	if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.3)
-		err = fmt.Errorf("a broker has no remote.storage.url, or runs an older version: %w", err)
+	if errors.Is(err, rpc.ErrUnknownCall) {
+		err = fmt.Errorf("a broker has no remote.storage.url: %w", err)
 	}
 	if err != nil && ctx.Err() == nil {
 		t.o.Log.Warn().Err(err).Msg("the restore point is written without some brokers")
@@ -365,15 +365,12 @@ func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error 
 
 func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]stepResponse) map[int32]stepResponse {
 	// Without a previous restore point nothing is known to keep older bundles.
-	q := stepRequest{Step: stepBundle, Point: name, Floor: numberOf(name), Spans: true}
+	q := stepRequest{Step: stepBundle, Point: name, Floor: numberOf(name), stepAnnouncements: announcedInSteps}
 	if t.previous != nil {
 		// The bundles from before a take-over are not verified.
 		q.Verified = max(t.o.Cluster.Image().Backup().OwnFrom, t.intactFrom.Load())
 		q.Floor = max(t.previous.floor(), q.Verified)
-		// A broker of release 0.4.0 would drop the earlier spans of a cut when it became the coordinator. COMPAT(0.4)
-		if !slices.ContainsFunc(slices.Collect(maps.Values(ready)), func(a stepResponse) bool { return !a.Spans }) {
-			q.Previous = t.previous.Name
-		}
+		q.Previous = t.previous.Name
 	}
 	responses, err := t.askAll(ctx, slices.Sorted(maps.Keys(ready)), q, max(bundleTimeout, t.interval))
 	if err != nil && ctx.Err() == nil {

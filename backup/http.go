@@ -65,7 +65,7 @@ func withoutResult(command func(context.Context) error) func(*http.Request) (any
 	}
 }
 
-// serveTakeOver sends its warnings only on request, because the commands of earlier releases take any body for an error. COMPAT(0.4)
+// serveTakeOver sends its warnings only on request. Otherwise a success has no body, as at the routes that pause and repair.
 func (s *Service) serveTakeOver(r *http.Request) (any, error) {
 	query := r.URL.Query()
 	warnings, err := s.checkedTakeOver(r.Context(), query.Get("new-bucket") == "true")

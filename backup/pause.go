@@ -66,8 +66,8 @@ func (s *Service) confirm(ctx context.Context, q pauseRequest) error {
 		}
 	}
 	_, err := pauseCall.AskEach(ctx, s.o.Calls, requests)
-	if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.5)
-		return fmt.Errorf("a broker has no remote.storage.url, or runs a version before 0.6: %w", err)
+	if errors.Is(err, rpc.ErrUnknownCall) {
+		return fmt.Errorf("a broker has no remote.storage.url: %w", err)
 	}
 	return err
 }

@@ -32,8 +32,7 @@ type Prober struct {
 	Calls  *rpc.Router
 }
 
-// Problems asks all running brokers, because each has its own credentials and mounts. It leaves out brokers that do not respond,
-// or that run an older release.
+// Problems asks all running brokers, because each has its own credentials and mounts. It leaves out brokers that do not respond.
 func (p Prober) Problems(ctx context.Context) map[int32]string {
 	ctx, cancel := context.WithTimeout(ctx, bucketProbeTimeout+time.Second/2)
 	defer cancel()

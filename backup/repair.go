@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -37,9 +36,6 @@ func (s *Service) repair(ctx context.Context, name string) error {
 	}
 	if len(ids) == 0 {
 		return fmt.Errorf("there is no tiered topic %q", name)
-	}
-	if !s.allUpgraded(ctx) {
-		return errors.New("a broker runs version 0.4, which would ignore the request: upgrade all brokers first, and raise the topic's local retention meanwhile")
 	}
 	return overlap.UntilError(ctx, readers, ids, func(ctx context.Context, id metadata.PartitionID) error {
 		return s.changeKey(ctx, id, func(_ *metadata.Image, key metadata.Tier) (metadata.Tier, bool) {

@@ -3,27 +3,10 @@ package backup
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
-
-func TestARepairIsRejectedWhileABrokerWouldIgnoreIt(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.produce(0, "a")
-		l.copyOut(0, 0)
-		key := *l.Image().Tier(labTopic, 0)
-		key.Tiered = true
-		l.commit(metadata.PutTier(metadata.PartitionID{Topic: labTopic}, key, 0).Op)
-		l.deliver = func(message []byte, _ func() []byte) ([]byte, error) {
-			return rpc.New(2, nil).Answer(t.Context(), message), nil
-		}
-		if err := l.term.repair(t.Context(), "t"); err == nil || l.Image().Tier(labTopic, 0).Damaged {
-			t.Errorf("the key is %+v: %v", l.Image().Tier(labTopic, 0), err)
-		}
-	})
-}
 
 func TestAChunkThatARepairHasReplacedIsNotRead(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

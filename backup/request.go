@@ -81,8 +81,8 @@ func (s *Service) WritePoint(ctx context.Context, verify bool) (Written, error) 
 		_, err = requestCall.Ask(during, s.o.Calls, coordinator, req)
 		stop()
 		switch {
-		case errors.Is(err, rpc.ErrUnknownCall): // COMPAT(0.4)
-			return Written{}, fmt.Errorf("the backup coordinator, broker %d, has no remote.storage.url or runs an older version", coordinator)
+		case errors.Is(err, rpc.ErrUnknownCall):
+			return Written{}, fmt.Errorf("the backup coordinator, broker %d, has no remote.storage.url", coordinator)
 		case err == nil:
 			req.First = false
 		case !errors.Is(err, rpc.ErrNoResponse):

@@ -106,17 +106,14 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		g.Topic = u.Topic.ID
 		u.Gaps = append(u.Gaps, g)
 	}
-	order.ForgetProducers = s.allUpgraded(ctx)
 	commits, all, err := p.findCommits(ctx, &retryingStore{Store: s.o.Bucket, log: s.o.Log}, s.readBudget(), old)
 	if err != nil {
 		return nil, err
 	}
-	if order.ForgetProducers {
-		order.Commits = commits
-	}
-	if !all || len(order.Commits) < len(commits) {
+	order.ForgetProducers, order.Commits = true, commits
+	if !all {
 		done.Missing = append(done.Missing, "a committed transaction may be aborted in some partitions, "+
-			"because the topic or "+metadata.TransactionsTopic+" is behind or damaged in the restore point, or because a broker runs 0.4")
+			"because the topic or "+metadata.TransactionsTopic+" is behind or damaged in the restore point")
 	}
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
 		s.cancelBuilds(ctx, u.Topic)
@@ -303,21 +300,6 @@ func suspendRetention(configs map[string]*string, old config.TopicConfig) *int64
 	return &old.RetentionMs
 }
 
-// allUpgraded says that no broker is known to run release 0.4. The replicas must be equal, so all brokers build as that release does otherwise.
-// COMPAT(0.4)
-func (s *Service) allUpgraded(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	requests := map[int32]buildRequest{}
-	for _, b := range s.o.Cluster.Image().Brokers() {
-		if b.Active() {
-			requests[b.ID] = buildRequest{DoneBelow: 1} // begins no build
-		}
-	}
-	_, err := undeleteSkippingCall.AskEach(ctx, s.o.Calls, requests)
-	return !errors.Is(err, rpc.ErrUnknownCall)
-}
-
 // awaitBuilds has the active brokers build their logs, and returns their epochs. It asks all of them until the last has finished,
 // because a broker discards logs that nobody asks about.
 func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]int64, error) {
@@ -336,9 +318,9 @@ func (s *Service) awaitBuilds(ctx context.Context, order buildOrder) (map[int32]
 				delete(orders, id)
 			}
 		}
-		done, err := order.call().AskEach(ctx, s.o.Calls, orders)
-		if errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.4)
-			return nil, fmt.Errorf("this undelete needs all brokers to be upgraded: %w", err)
+		done, err := undeleteCall.AskEach(ctx, s.o.Calls, orders)
+		if errors.Is(err, rpc.ErrUnknownCall) {
+			return nil, fmt.Errorf("a broker has no remote.storage.url: %w", err)
 		}
 		if rpc.AllAre(err, rpc.ErrNoResponse) && s.awaitInactive(ctx, epochs) {
 			continue // without that broker, as if it had been away from the start

@@ -17,9 +17,6 @@ import (
 
 var (
 	undeleteCall = rpc.DefineAs[buildRequest, bool](rpc.WrappedResult, "undelete")
-	// undeleteSkippingCall carries the orders with the fields that a broker of release 0.4 would ignore. That broker would build another log.
-	// COMPAT(0.4)
-	undeleteSkippingCall = rpc.DefineAs[buildRequest, bool](rpc.WrappedResult, "undeleteSkipping")
 	// cancelBuildCall ends the lease of the build for a new topic.
 	cancelBuildCall = rpc.Define[metadata.ID, struct{}]("undeleteCancel")
 )
@@ -39,17 +36,11 @@ type buildOrder struct {
 	// SkipTo has the next offset of the partitions that have come further according to later restore points.
 	SkipTo  map[int32]int64           `json:"skipTo,omitempty"`
 	Missing []metadata.MissingOffsets `json:"missing,omitempty"`
-	// ForgetProducers ends the logs with markers that void the sequence numbers of the deleted topic's producers.
+	// ForgetProducers ends the logs with markers that void the sequence numbers of the deleted topic's producers. Only a broker
+	// of release 0.8.0 leaves it out, if another broker has no bucket. COMPAT(0.8)
 	ForgetProducers bool `json:"forgetProducers,omitempty"`
 	// Commits has the producers of each partition whose open transaction is committed. It is set only together with ForgetProducers.
 	Commits map[int32][]int64 `json:"commits,omitempty"`
-}
-
-func (o *buildOrder) call() rpc.Call[buildRequest, bool] {
-	if len(o.SkipTo) > 0 || len(o.Missing) > 0 || o.ForgetProducers {
-		return undeleteSkippingCall
-	}
-	return undeleteCall
 }
 
 // skipTo returns the offset of the first new record of a partition.

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
@@ -314,18 +312,6 @@ func TestAnUndeleteFailsIfABrokerLosesTheOnlyLogThatWasBuilt(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAnUndeleteWorksWithABrokerThatLacksTheNewerCalls(t *testing.T) {
-	withDeletedTopic(t, func(t *testing.T, u *undeleteLab) {
-		u.deliver = func(message []byte, send func() []byte) ([]byte, error) {
-			if bytes.Contains(message, []byte("undeleteSkipping")) || bytes.Contains(message, []byte("undeleteInstalled")) {
-				return rpc.New(1, nil).Answer(t.Context(), message), nil
-			}
-			return send(), nil
-		}
-		must(t, u.undelete())
-	})
 }
 
 func TestAnInterruptedUndeleteEndsItsBuilds(t *testing.T) {

@@ -79,7 +79,7 @@ func (s *Service) awaitInstalledOn(ctx context.Context, broker int32, u metadata
 			return errBuilderStalled
 		}
 		installed, err := installedCall.Ask(ctx, s.o.Calls, broker, u.Topic)
-		if installed || errors.Is(err, rpc.ErrUnknownCall) { // COMPAT(0.4): a broker of release 0.4 cannot tell
+		if installed {
 			return nil
 		}
 		if err == nil {

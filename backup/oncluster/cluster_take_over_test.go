@@ -81,7 +81,7 @@ func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
 			t.Error("the empty cluster has written a restore point")
 		}
 		empty.wantOfTakeOver("warnings=true", `lacks the topics .*--point `+newest)
-		empty.wantOfTakeOver("", `^$`) // the command of an older release accepts no body
+		empty.wantOfTakeOver("", `^$`)
 		empty.awaitPoint("the empty topic", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 0 })
 	})
 }

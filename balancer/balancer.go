@@ -299,7 +299,7 @@ func (b *Balancer) noteRest() {
 }
 
 func (b *Balancer) startMoves(ctx context.Context) {
-	if !b.permits.plans || b.permits.wait != "" || len(b.plan.queue) == 0 {
+	if !b.permits.plans || len(b.plan.queue) == 0 {
 		return
 	}
 	starts, rest, outdated := movesToStart(b.history, b.reports, b.permits, b.plan.queue, time.Now())

@@ -300,23 +300,6 @@ func TestNothingMovesDuringACutover(t *testing.T) {
 	})
 }
 
-func TestNoMoveStartsBeforeAllBrokersAreUpgraded(t *testing.T) {
-	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
-		w.create("t", 2, 1, 2, 3)
-		w.change(func() { w.old = []int32{2} })
-		w.set(1, "broker.mode", "drain")
-		w.pass(time.Hour)
-		if s := w.expect("waiting 2 2 2 0"); !strings.Contains(s.Waiting, "broker 2 runs a version") {
-			t.Error(s.Waiting)
-		}
-		w.stop(2)
-		w.change(func() { w.old = nil })
-		w.start(2)
-		w.pass(time.Hour)
-		w.expect("idle 0 2 2 2")
-	})
-}
-
 func TestAMoveThatStandsIsCancelledAndTriedAgain(t *testing.T) {
 	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 		w.create("t", 1, 1, 2, 3)

@@ -57,8 +57,7 @@ func (h *history) noteAgreement() {
 	}
 }
 
-// withTraits adds what balance.Likeness compares. Only the listeners are known of a broker of version 0.4, and of a broker that has been
-// down since this node started. COMPAT(0.4)
+// withTraits adds what balance.Likeness compares. Only the listeners are known of a broker that has been down since this node started.
 func (h *history) withTraits(from *metadata.Broker, b balance.Broker) balance.Broker {
 	was := h.broker(from.ID)
 	b.ID, b.Listeners, b.TopicDefaults, b.CommonSettings = from.ID, listenersOf(from), was.topicDefaults, was.commonSettings

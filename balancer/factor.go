@@ -36,9 +36,6 @@ func (b *Balancer) ChangeFactor(ctx context.Context, req balance.FactorRequest) 
 		completed[t.name] = completion{t.replicas, b.Config.Int(t.replicas)}
 	}
 	r, err := b.send(ctx, command{Ask: askFactor, Factor: req, Completed: completed})
-	if rpc.AllAre(err, kerr.UnsupportedVersion) {
-		err = rpc.Errorf(kerr.UnsupportedVersion, "the controller is not upgraded yet, and its version cannot change a replication factor")
-	}
 	return r.Factor, err
 }
 

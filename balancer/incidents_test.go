@@ -449,21 +449,11 @@ func TestTheStatusOfElasticVolumes(t *testing.T) {
 	inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
 		w.create("t", 1)
 		w.alter(1, func(m *machine) {
-			m.otherDisks = []Disk{{Capacity: math.MaxInt64, Free: math.MaxInt64 - gib}, {Capacity: math.MaxInt64, Free: math.MinInt64 + gib}}
+			m.otherDisks = []Disk{{Capacity: math.MaxInt64, Free: math.MaxInt64 - gib}, {Capacity: math.MaxInt64, Free: math.MaxInt64}}
 		})
 		w.pass(time.Hour)
 		if b := w.expect("idle 1 1 1").Brokers[0]; b.Free <= 0 || b.Capacity-b.Free != 2*gib {
 			t.Errorf("%+v", b)
-		}
-	})
-}
-
-func TestCommandsNameAControllerThatIsNotUpgraded(t *testing.T) {
-	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
-		w.change(func() { w.old = []int32{3} })
-		w.elect(3)
-		if _, err := w.balancers[101].Status(t.Context()); err == nil || !strings.Contains(err.Error(), "node 3, is not upgraded yet") {
-			t.Error(err)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -82,7 +81,7 @@ func (b *Balancer) reach(ctx context.Context, r reachRequest) reachResponse {
 	return reachResponse{Failed: !b.allReach(ctx, peers, func(int32) []int32 { return nil })}
 }
 
-// allReach says whether all of some brokers respond and reach their peers. Of a broker of version 0.4, any response has to do. COMPAT(0.4)
+// allReach says whether all of some brokers respond and reach their peers.
 func (b *Balancer) allReach(ctx context.Context, brokers []int32, peersOf func(int32) []int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -90,7 +89,7 @@ func (b *Balancer) allReach(ctx context.Context, brokers []int32, peersOf func(i
 	var failed atomic.Bool
 	for _, id := range brokers {
 		calls.Go(func() {
-			if r, err := reachCall.Ask(ctx, b.Calls, id, reachRequest{peersOf(id)}); r.Failed || err != nil && !errors.Is(err, rpc.ErrUnknownCall) {
+			if r, err := reachCall.Ask(ctx, b.Calls, id, reachRequest{peersOf(id)}); r.Failed || err != nil {
 				failed.Store(true)
 			}
 		})

@@ -101,8 +101,8 @@ type permits struct {
 	balance.Settings
 	// plans says whether there can be anything to plan.
 	plans bool
-	// stop is why all moves are cancelled, wait why none starts, and hold why none starts for an even spread.
-	stop, wait, hold string
+	// stop is why all moves are cancelled, and hold why none starts for an even spread.
+	stop, hold string
 	// untested has the brokers whose links have to be tested, if that is the reason of the hold.
 	untested []int32
 	// heldForGood says that the hold will not end by itself.
@@ -135,9 +135,6 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	p.plans = p.stop == "" && (raising || s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
 	}))
-	if len(reports.old) > 0 {
-		p.wait = fmt.Sprintf("broker %d runs a version without the balancer", reports.old[0])
-	}
 	if s.mode != balance.ModeOff && len(img.Brokers()) > 1 {
 		p.Space, p.Outage = true, h.outage
 		p.findProblems(h, reports, now)
@@ -150,7 +147,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, reports.old)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent)
 	return p
 }
 

@@ -3,7 +3,6 @@ package balancer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
-// reportCall is also the gate for rolling upgrades: a broker that does not know the call does not know the mark of a move.
 var reportCall = rpc.DefineAs[ReportRequest, Report](rpc.Question, "balanceReport")
 
 const reportTimeout = 5 * time.Second
@@ -39,8 +37,7 @@ type Report struct {
 	Bytes int64 `json:"bytes"`
 	// Logs has the partition, the size and the end offset of some logs, by topic id. Partitions that are being reassigned are always there.
 	Logs map[string][][3]int64 `json:"logs,omitempty"`
-	// Joining has the partition and the index in Disks of each log that a reassignment is adding, by topic id. Version 0.4 reports
-	// neither this nor FailedDirs. COMPAT(0.4)
+	// Joining has the partition and the index in Disks of each log that a reassignment is adding, by topic id.
 	Joining map[string][][2]int `json:"joining,omitempty"`
 	// FailedDirs counts the log directories that are offline.
 	FailedDirs int `json:"failedDirs,omitempty"`
@@ -50,7 +47,7 @@ type Report struct {
 	Behind   map[string][][3]int64 `json:"behind,omitempty"`
 	Promised map[int]int64         `json:"promised,omitempty"`
 	// DirExcess is how many bytes should leave a log directory above the high mark that the broker cannot relieve by itself, and
-	// InHighDir has the partitions in that directory, by topic id. Version 0.4 reports none of the fields from Behind on. COMPAT(0.4)
+	// InHighDir has the partitions in that directory, by topic id.
 	DirExcess int64            `json:"dirExcess,omitempty"`
 	InHighDir map[string][]int `json:"inHighDir,omitempty"`
 	// Throttle is the broker's balancer.throttle.bytes.per.second.
@@ -92,13 +89,10 @@ func (d Disk) limit(highPercent int, reason balance.Reason) int {
 // maxCapacity keeps sums of disks from overflowing. Elastic file systems report 8 EiB.
 const maxCapacity = 1 << 50
 
-// bounded returns the disk with at most maxCapacity. Version 0.4 reports negative free space for the largest volumes. COMPAT(0.4)
+// bounded returns the disk with at most maxCapacity.
 func (d Disk) bounded() Disk {
 	if d.Capacity > maxCapacity {
 		used := min(d.Capacity-d.Free, maxCapacity)
-		if d.Free < 0 {
-			used = 0
-		}
 		d.Capacity, d.Free = maxCapacity, maxCapacity-used
 	}
 	return d
@@ -158,9 +152,9 @@ type brokerReports struct {
 	at, sizesAt time.Time
 	// reports has the last report of each broker, without its Logs.
 	reports map[int32]Report
-	// silent are the brokers that are up and did not respond. old are the brokers that run an earlier version.
-	silent, old []int32
-	sizes       map[metadata.PartitionID]int64
+	// silent are the brokers that are up and did not respond.
+	silent []int32
+	sizes  map[metadata.PartitionID]int64
 	// joining are the logs that reassignments are filling.
 	joining map[replicaID]logState
 	// joiningDisks has the index of the disk of each of these logs.
@@ -212,14 +206,12 @@ func (b *Balancer) askBrokers(ctx context.Context, img *metadata.Image, request 
 
 // take replaces what the brokers have reported before. A partition that nobody reports keeps its size.
 func (s *brokerReports) take(img *metadata.Image, responses map[int32]reportResponse, now time.Time) {
-	s.at, s.silent, s.old, s.joining, s.joiningDisks = now, nil, nil, map[replicaID]logState{}, map[replicaID]int{}
+	s.at, s.silent, s.joining, s.joiningDisks = now, nil, map[replicaID]logState{}, map[replicaID]int{}
 	s.inHighDir = map[replicaID]bool{}
 	maps.DeleteFunc(s.reports, func(id int32, _ Report) bool { return img.Broker(id) == nil })
 	for _, b := range img.Brokers() {
 		switch a, responded := responses[b.ID]; {
 		case !isUp(b):
-		case errors.Is(a.err, rpc.ErrUnknownCall): // COMPAT(0.3)
-			s.old = append(s.old, b.ID)
 		case !responded || a.err != nil:
 			s.silent = append(s.silent, b.ID)
 		default:

@@ -201,8 +201,6 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 	switch {
 	case p.stop != "":
 		waiting = "Nothing moves, because " + p.stop + "."
-	case p.plans && p.wait != "":
-		waiting = "No move starts, because " + p.wait + "."
 	case len(b.history.moves) == 0 && len(b.plan.queue) > 0:
 		waiting = "Moves wait for replicas to catch up, or for disk space to be freed."
 	case p.hold != "" && p.settings.mode != balance.ModeFull:
@@ -219,7 +217,7 @@ func (b *Balancer) state(now time.Time) (state balance.State, waiting string) {
 		return balance.Moving, waiting
 	case p.settings.paused:
 		return balance.Paused, waiting
-	case replans, retries, len(b.plan.queue) > 0, p.until.After(now), p.stop != "", p.plans && p.wait != "", p.hold != "" && !p.heldForGood:
+	case replans, retries, len(b.plan.queue) > 0, p.until.After(now), p.stop != "", p.hold != "" && !p.heldForGood:
 		return balance.Waiting, waiting
 	}
 	return balance.Idle, waiting

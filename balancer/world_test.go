@@ -52,9 +52,9 @@ type world struct {
 	reserve  int64
 	// foreign is what other programs use of each disk.
 	foreign int64
-	// filling is what the replicas outside the ISR have. Brokers in frozen copy nothing, and those in old know no call.
-	filling     map[replicaID]int64
-	frozen, old []int32
+	// filling is what the replicas outside the ISR have. Brokers in frozen copy nothing.
+	filling map[replicaID]int64
+	frozen  []int32
 	// copied counts the bytes of new replicas, reports the brokers' reports, and plans those with all sizes.
 	copied         int64
 	reports, plans int
@@ -291,9 +291,6 @@ func (w *world) call(ctx context.Context, id int32, message []byte) ([]byte, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if slices.Contains(w.old, id) {
-		return []byte(`{"code":35}`), nil
-	}
 	calls := rpc.New(id, nil)
 	reportCall.Handle(calls, rpc.Infallible(func(_ context.Context, request ReportRequest) Report { return w.report(id, request) }))
 	reachCall.Handle(calls, rpc.Infallible(func(_ context.Context, r reachRequest) reachResponse {

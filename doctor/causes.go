@@ -67,7 +67,7 @@ func explain(found []*finding) (ordered []*finding) {
 	for _, row := range explanations {
 		causes := row.causesBySubject(found, causeOf)
 		for _, f := range found {
-			if causeOf[f] != nil || !slices.Contains(row.symptoms, f.kindOrCheck()) {
+			if causeOf[f] != nil || !slices.Contains(row.symptoms, f.Kind) {
 				continue
 			}
 			for _, subject := range row.subjects(f) {
@@ -98,7 +98,7 @@ func explain(found []*finding) (ordered []*finding) {
 func (row explanation) causesBySubject(found []*finding, causeOf map[*finding]*finding) map[string]*finding {
 	causes := map[string]*finding{}
 	for _, f := range found {
-		if f.kindOrCheck() == row.cause && causeOf[f] == nil {
+		if f.Kind == row.cause && causeOf[f] == nil {
 			for _, subject := range row.subjects(f) {
 				causes[subject] = cmp.Or(causes[subject], f)
 			}
@@ -107,9 +107,6 @@ func (row explanation) causesBySubject(found []*finding, causeOf map[*finding]*f
 	delete(causes, "")
 	return causes
 }
-
-// kindOrCheck stands in for the kind that an older node does not send. COMPAT(0.7)
-func (f *finding) kindOrCheck() string { return cmp.Or(f.Kind, f.Check) }
 
 // nameClientsOf names the clients of the symptoms in a cause that has no clients of its own.
 func (f *finding) nameClientsOf(symptoms []*finding) {

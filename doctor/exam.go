@@ -94,7 +94,7 @@ func (e *exam) unchecked(format string, args ...any) {
 func (e *exam) report(severity diagnosis.Severity, check, summary string, args ...any) *finding {
 	f := &finding{About: []resource{theCluster}}
 	f.Check, f.Kind, f.Severity, f.Summary = check, check, severity, fmt.Sprintf(summary, args...)
-	f.Scope = diagnosis.CheckNamed(check).Scope // The broker that is asked may run an older release, which lacks the check.
+	f.Scope = diagnosis.CheckNamed(check).Scope // The broker that is asked may run the previous release, and lack the check.
 	e.found.Findings = append(e.found.Findings, f)
 	return f
 }

@@ -43,8 +43,7 @@ type BackupState struct {
 	Drill bool `json:"drill,omitempty"`
 	// Other is a restore point that another cluster has written.
 	Other string `json:"other,omitempty"`
-	// Paused says that an operator has stopped all changes of the bucket, in order to move it. Release 0.5 ignores and drops the field.
-	// COMPAT(0.5)
+	// Paused says that an operator has stopped all changes of the bucket, in order to move it.
 	Paused bool `json:"paused,omitempty"`
 	// TakeOver is an operator's request to continue after the newest restore point in the bucket, whoever wrote it.
 	TakeOver bool `json:"takeOver,omitempty"`

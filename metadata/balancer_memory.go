@@ -1,6 +1,6 @@
 package metadata
 
-// keyBalancer is the key of the BalancerMemory. Nodes of version 0.4 ignore the key, and do not update it. COMPAT(0.4)
+// keyBalancer is the key of the BalancerMemory.
 const keyBalancer = "balancer"
 
 // BalancerMemory has what the balancer must still know after all controllers have restarted. Times are in Unix milliseconds.
@@ -18,8 +18,7 @@ type BalancerMemory struct {
 	HealsByFile bool `json:"healsByFile,omitempty"`
 	// Agreed is the balance.Agreement: the settings that all brokers last had in common.
 	Agreed [3]map[string]string `json:"agreed,omitzero"`
-	// Factors has the replication factors that topics are being raised to, by topic id. Version 0.5 ignores the field, and drops it
-	// with its next write. COMPAT(0.5)
+	// Factors has the replication factors that topics are being raised to, by topic id.
 	Factors map[string]int `json:"factors,omitempty"`
 }
 

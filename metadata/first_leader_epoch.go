@@ -7,7 +7,7 @@ package metadata
 // Epoch 0 is the exception. Clients then meet what they meet on Kafka, and a broker that has seen no election, such as a test broker,
 // keeps all its partitions at the epoch that tests and tools expect.
 
-// keyFirstLeaderEpoch is absent until a partition with an epoch above 0 is deleted. Nodes of version 0.5 ignore the key. COMPAT(0.5)
+// keyFirstLeaderEpoch is absent until a partition with an epoch above 0 is deleted.
 const keyFirstLeaderEpoch = "first_leader_epoch"
 
 type firstLeaderEpochRecord struct {

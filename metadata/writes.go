@@ -5,9 +5,6 @@ import "time"
 // Writes to the metadata are numbered, so that a node notices a store that has gone back in time,
 // as after a restore of etcd. Revisions cannot show that: etcd's restore may raise them, and so
 // does every other user of a shared etcd.
-//
-// The count of fenced writes has a key of its own, which a controller of an older version leaves alone.
-// So the number stands still during a rolling upgrade, and never falls. COMPAT(0.3)
 
 // DecreeCountKey is the key that counts fenced writes.
 const DecreeCountKey = "decree_count"

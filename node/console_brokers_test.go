@@ -57,8 +57,8 @@ func TestLiveNamesOnlyWhatTheViewerMayDescribe(t *testing.T) {
 			{Topic: "layoffs", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.MessageTooLarge.Code, ErrorMessage: new("too large for layoffs")}}},
 			{Topic: "shop", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.InvalidRecord.Code, ErrorMessage: new("no key")}}},
 		}})
-		ofOlderBroker := failures.Failure{About: []string{"layoffs"}}
-		u.node.Parts().Failures.Add(time.Now(), append(find.Found, ofOlderBroker))
+		withoutResources := failures.Failure{About: []string{"layoffs"}}
+		u.node.Parts().Failures.Add(time.Now(), append(find.Found, withoutResources))
 		if page := u.sees("/ui/live", "MESSAGE_TOO_LARGE", "shop-0", "no key"); strings.Contains(page, "layoffs") {
 			t.Error("the page names a topic that the user may not describe")
 		}

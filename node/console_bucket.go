@@ -31,7 +31,7 @@ func (n *Node) prober() backup.Prober {
 
 var relayReportCall = rpc.Define[struct{}, peer.RelayReport]("bucketReplication")
 
-// bucketReplication leaves out brokers that do not respond in time, or that run an older release.
+// bucketReplication leaves out brokers that do not respond in time.
 func (n *Node) bucketReplication(ctx context.Context, who console.Viewer) []peer.RelayReport {
 	if !n.describesCluster(who) {
 		return nil

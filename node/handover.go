@@ -96,7 +96,7 @@ func (n *Node) announceStop(ctx context.Context) {
 			notices[b.ID] = stopNotice{n.id, n.controller.BrokerEpoch()}
 		}
 	}
-	if _, err := stopCall.AskEach(ctx, n.calls, notices); err != nil { // COMPAT(0.5): an older release does not know the call
+	if _, err := stopCall.AskEach(ctx, n.calls, notices); err != nil {
 		n.log.Debug().Err(err).Msg("some brokers learn of this shutdown only from the metadata")
 	}
 }

@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
@@ -69,8 +66,8 @@ func (n *Node) warnOfUnheeded(own map[string]string) {
 			}
 			return
 		}
-		if errors.Is(err, kerr.UnsupportedVersion) || backoff.Sleep(n.ctx, settingsPause) != nil {
-			return // COMPAT(0.2): the controller is of an earlier version
+		if backoff.Sleep(n.ctx, settingsPause) != nil {
+			return
 		}
 	}
 }

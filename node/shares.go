@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -147,12 +145,8 @@ type shareInvalidation struct {
 }
 
 func (n *Node) invalidateShareStates(ctx context.Context, broker int32, group string, partitions []metadata.PartitionID) error {
-	q := shareInvalidation{[]byte(group), partitions}
-	// An earlier release learns of the change when the share coordinator rejects its next write. COMPAT(0.3)
-	if _, err := invalidateCall.Ask(ctx, n.calls, broker, q); !errors.Is(err, rpc.ErrUnknownCall) {
-		return err
-	}
-	return nil
+	_, err := invalidateCall.Ask(ctx, n.calls, broker, shareInvalidation{[]byte(group), partitions})
+	return err
 }
 
 func (n *Node) invalidateShareStatesHere(_ context.Context, q shareInvalidation) bool {

@@ -115,7 +115,7 @@ func (p *Partition) tellCopied(log *storage.Log) {
 }
 
 // DoubtTier stops the local retention of this replica as a Damaged key does, or lets it continue. The controller may be slow to mark
-// the key, and a controller of version 0.4 never does. DoubtTier does not block. COMPAT(0.4)
+// the key. DoubtTier does not block.
 func (p *Partition) DoubtTier(unverified bool) {
 	p.tier.telling.Lock()
 	p.tier.unverified = unverified

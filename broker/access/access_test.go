@@ -99,7 +99,7 @@ func TestAudit(t *testing.T) {
 		}
 	}
 
-	// Filters that were written for 0.3.0 know the spelling of the metrics.
+	// The line also has the spelling of the metrics.
 	out.Reset()
 	a.Audit(alice, "CreateAcls", q, Decision{rule: "DefaultDeny"}, 1, true)
 	if got := out.String(); !strings.Contains(got, `"api":"CreateACLs"`) || !strings.Contains(got, " for request = CreateAcls with ") {

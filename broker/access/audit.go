@@ -58,7 +58,7 @@ func (a *Authorizer) Audit(c Client, request string, q Question, d Decision, cou
 	}
 	// The level is a plain field, so that the level of the log does not hold the line back.
 	line := a.log.Log().Stringer(zerolog.LevelFieldName, level).Str("logger", AuditLogger)
-	if other := apiname.InMetrics(request); other != "" { // COMPAT(0.3): filters that were written for 0.3.0 look for this spelling
+	if other := apiname.InMetrics(request); other != "" { // so that the label of a metric finds its lines; see docs/acls.md
 		line.Str("api", other)
 	}
 	if !d.Allowed && !c.Groups.IsZero() { // shows how the provider spells the groups

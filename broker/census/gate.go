@@ -71,7 +71,7 @@ func (c *Census) announce(ctx context.Context, r *Report, last announcement) ann
 	delete(requests, c.o.NodeID)
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	if _, err := announceCall.AskEach(ctx, c.o.Calls, requests); err != nil { // COMPAT(0.6): also from older brokers, which have no gate
+	if _, err := announceCall.AskEach(ctx, c.o.Calls, requests); err != nil {
 		c.o.Log.Debug().Err(err).Msg("cannot tell all brokers which topics take no new producers")
 	}
 	return next

@@ -1,9 +1,6 @@
 package failures
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -19,12 +16,7 @@ func (f Failure) Redacted(mayDescribe func(Resource) bool) Failure {
 	about, resources := f.About, f.Resources
 	f.About, f.Resources = nil, nil
 	for i, text := range about {
-		// An older broker sends only the text, which may end with a partition. COMPAT(0.4)
-		candidates := []Resource{{Name: text}, {Name: strings.TrimSuffix(strings.TrimRight(text, "0123456789"), "-")}}
-		if i < len(resources) {
-			candidates = resources[i : i+1]
-		}
-		if i < mostAbout && slices.ContainsFunc(candidates, func(r Resource) bool { return !r.describable(mayDescribe) }) {
+		if i < mostAbout && (i >= len(resources) || !resources[i].describable(mayDescribe)) {
 			f.Text = "You may not describe some of the resources that this error is about."
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 // This file is the leader's side of replication through a bucket: rules B4 to B6 of docs/internals/invariants.md.
 
 // applyRelayMode makes the request collect records for its whole wait if an upload to the bucket can follow. The follower
-// does not ask for that with MinBytes, because an older leader would then delay the records that it has acknowledged with
-// acks=1. COMPAT(0.4)
+// does not ask for that with MinBytes, because a leader that cannot use the bucket would then delay the records that it has
+// acknowledged with acks=1.
 func (f *Call) applyRelayMode() {
 	switch {
 	case f.relayMode == 0 || !f.resp.replica || f.engine.Relay == nil:

@@ -42,7 +42,7 @@ func EndOf(topic string, partition int32) Position { return Position{topic, part
 type Unread struct {
 	// End is the high watermark.
 	End int64 `json:"end"`
-	// Start is the log start offset. It is set only for EndOf, and not by releases before 0.6. COMPAT(0.5)
+	// Start is the log start offset. It is set only for EndOf.
 	Start int64 `json:"start,omitempty"`
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
 	// negative if the time is not known.

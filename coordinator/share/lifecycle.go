@@ -65,9 +65,6 @@ func (s *Shard) Initialize(now time.Time, t runtime.Ticket, k Key, stateEpoch in
 		return s.replace(now, t, k, stateEpoch, start)
 	case old.stateEpoch == stateEpoch:
 		return s.claim(t, k)
-	case 0 < stateEpoch && stateEpoch < firstOwnEpoch && old.stateEpoch >= firstOwnEpoch:
-		// A reset by an earlier release, during a rolling upgrade. COMPAT(0.3)
-		return s.replace(now, t, k, s.nextEpoch(now, old), start)
 	}
 	return errorResult(t, kerr.FencedStateEpoch)
 }

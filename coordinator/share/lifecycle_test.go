@@ -27,7 +27,6 @@ func TestStateEpochsAreNotReused(t *testing.T) {
 	}
 	begins("created", w.s.Create(w.now, 1, k, -1))
 	begins("reset", w.s.Reset(w.now, 1, k, last, 5))
-	begins("reset by an earlier release", w.s.Initialize(w.now, 1, k, 3, 5))
 	w.do(w.s.DeleteVersion(w.now, 1, k, w.s.version(k)))
 	w.reload()
 	begins("created again", w.s.Create(w.now, 1, k, -1))

@@ -230,7 +230,7 @@ func (r *Repair) add(id int64, highest int16, open []Open, past []Past, lastMark
 	}
 	r.Verdict.Seen[id], r.Verdict.Epochs[id], r.Verdict.Committed[id] = *last, highest, committed
 	for _, o := range current {
-		// An older release sends no trail for a partition without markers. COMPAT(0.4)
+		// A partition has no trail if only markers of later epochs were searched for, because an earlier transaction bumped the epoch.
 		belongs := last.Bumps || !slices.ContainsFunc(lastMarkers, o.isInPartitionOf) || o.isFirstSince(past, lastMarkers)
 		r.Endings = append(r.Endings, o.endedAs(last, committed && belongs || last.State == PrepareCommit))
 	}

@@ -72,7 +72,7 @@ func (s *Shard) applyVerdict(st *step, tx *transaction, v *Verdict, committed bo
 	case tx.state == Ongoing && committed:
 		next = tx.committed(st.nowMs())
 	case tx.state == Ongoing && v.Running:
-		// Markers also reach partitions that are offline now, or led by an older release.
+		// Markers also reach partitions that are offline now.
 		next.epoch = maxEpoch
 		s.decide(st, tx, &next, PrepareAbort, 0, noProducerID)
 		return

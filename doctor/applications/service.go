@@ -178,8 +178,6 @@ func askBrokers[Request, Response any](ctx context.Context, s *Service, call rpc
 		case errs[i] == nil:
 			received = append(received, responses[i])
 			continue
-		case errors.Is(errs[i], rpc.ErrUnknownCall): // COMPAT(0.6)
-			reason = "runs a release before 0.7.0"
 		case errors.Is(errs[i], kerr.CoordinatorLoadInProgress):
 			reason = "is loading its groups"
 		}

@@ -135,7 +135,7 @@ type Family struct {
 // Family returns the key by which similar findings are folded.
 func (f Finding) Family() Family {
 	key := Family{check: f.Check, kind: f.Kind, application: f.Application}
-	if f.Kind == "" { // COMPAT(0.7)
+	if f.Kind == "" { // a finding of the command itself, such as a failed connection
 		key.kind = family.Mask(f.Summary)
 	}
 	if f.Occurrences == 0 {

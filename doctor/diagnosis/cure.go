@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -70,17 +69,4 @@ func (f *Finding) SetCure(steps ...Step) {
 		}
 	}
 	f.Cure = strings.Join(sentences, ". ")
-}
-
-var olderCure = regexp.MustCompile(`(?s)^(.*?\b[Rr]un:) gregor (tier ls|\S+)(?: --bootstrap-server HOST(?::PORT)?)? ?(?:([^']*?) ?-- '(.*)'|(.*))$`)
-
-// SplitOlderCure finds the command in the cure of an older node, which sends only the text. COMPAT(0.7)
-func (f *Finding) SplitOlderCure() {
-	if f.Kind != "" {
-		return
-	}
-	if parts := olderCure.FindStringSubmatch(f.Cure); parts != nil {
-		operand := strings.ReplaceAll(parts[4], `'\''`, "'") // only a name that begins with a dash
-		f.CureSteps = []Step{{parts[1], &Command{Name: parts[2], Options: parts[3] + parts[5], Operand: operand}}}
-	}
 }

@@ -63,7 +63,7 @@ type Sum struct {
 // askTimeout is how long the doctor waits for a broker.
 const askTimeout = 2 * time.Second
 
-// InCluster sums up the holds that the running brokers report. It leaves out brokers that do not respond, or that run an older release.
+// InCluster sums up the holds that the running brokers report. It leaves out brokers that do not respond.
 func (s Service) InCluster(ctx context.Context) []Sum {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

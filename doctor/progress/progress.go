@@ -112,7 +112,7 @@ func (t *Tracker) log(o timeleft.Operation) {
 	}
 }
 
-// InCluster sums up the parts of the running brokers. It leaves out brokers that do not respond, or that run an older release.
+// InCluster sums up the parts of the running brokers. It leaves out brokers that do not respond.
 func (t *Tracker) InCluster(ctx context.Context) timeleft.Operations {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

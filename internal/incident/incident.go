@@ -61,8 +61,7 @@ type Incident struct {
 	Topic           string `json:"Topic"`
 	Group           string `json:"Group"`
 	TransactionalID string `json:"TransactionalID"`
-	// Subject is one of the schema registry. Topic is then the registry's topic, whose ACLs a broker of release 0.6.0 checks instead.
-	// COMPAT(0.6)
+	// Subject is one of the schema registry. Topic is then the registry's topic.
 	Subject string `json:"Subject"`
 	// TokenCause is set for a rejected OAuth token, so that one expired token does not hide a wrong audience. See TokenCauseOf.
 	TokenCause string `json:"TokenCause,omitempty"`

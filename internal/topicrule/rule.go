@@ -39,7 +39,7 @@ const (
 	Create Action = "create"
 	Delete Action = "delete"
 	Purge  Action = "purge"
-	// Shorten is a change of settings after which a topic keeps fewer records. Release 0.7.0 drops a rule that names it. COMPAT(0.7)
+	// Shorten is a change of settings after which a topic keeps fewer records.
 	Shorten Action = "shorten"
 )
 
@@ -118,7 +118,7 @@ func (r *Rule) pinnedSettings() (keys []string) {
 }
 
 // KeepsOmitted reports whether a topic keeps its own value for a setting that the older AlterConfigs leaves out. That needs deny:shorten:
-// under the rules of release 0.7.0 alone, such a request is still rejected. COMPAT(0.7)
+// without such a rule, the request is rejected.
 func (s Set) KeepsOmitted(key string) bool {
 	deniesShorten := func(r *Rule) bool { return r.Denies(Shorten) }
 	pins := func(r *Rule) bool { return slices.Contains(r.pinnedSettings(), key) }

@@ -29,7 +29,7 @@ func (s *Service) askBatchBefore(ctx context.Context, at resumption) (batchRespo
 		return batchResponse{}, errors.New("it has no leader here")
 	}
 	a, err := s.ask(ctx, leader, Question{Revision: img.ChangedAt(), BatchBefore: &at})
-	if a.Batch == nil { // COMPAT(0.4): also from a leader of version 0.4, which does not know the question
+	if a.Batch == nil { // the call has failed
 		return batchResponse{End: unknownEnd}, err
 	}
 	return *a.Batch, err

@@ -259,14 +259,7 @@ func (s *Service) Change(ctx context.Context, name string, c Change) error {
 	if link.Forwards() && (next.Paused || !sameSource(link, &next)) {
 		s.drainAll(ctx, img)
 	}
-	if err := meanwhile(decided(s.o.Cluster.ChangeLink(ctx, next, nil))); err != nil {
-		return err
-	}
-	// A controller of version 0.3.0 drops these fields without an error. COMPAT(0.3)
-	if now := s.o.Cluster.Image().Link(); c.Acknowledge && now != nil && now.Acknowledgements < next.Acknowledgements {
-		return reject(kerr.PolicyViolation, "The controller's version cannot store an acknowledgement. Upgrade all nodes first.")
-	}
-	return nil
+	return meanwhile(decided(s.o.Cluster.ChangeLink(ctx, next, nil)))
 }
 
 // meanwhile gives the error of a link that somebody else has changed a code that askers know.

@@ -2,7 +2,6 @@ package follow
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -233,8 +232,6 @@ func reject(code error, format string, args ...any) error {
 // decided makes one error of the controller's answer.
 func decided(o metadata.Outcome, err error) error {
 	switch {
-	case errors.Is(err, kerr.UnsupportedVersion):
-		return reject(kerr.PolicyViolation, "The controller is of a version that cannot follow. Upgrade all nodes first.")
 	case err != nil:
 		return fmt.Errorf("the controller has not responded: %w", err)
 	case o.Err != nil:

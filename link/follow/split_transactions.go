@@ -92,7 +92,7 @@ func abortedAt(ctx context.Context, part *replication.Partition, led replication
 	return got.Aborted, err
 }
 
-// askSplit returns nil if the leader cannot tell, as in version 0.4. COMPAT(0.4)
+// askSplit returns nil if the leader cannot tell, because its log no longer has the cutover's offset.
 func (s *Service) askSplit(ctx context.Context, q splitRequest) (*splitTransactions, error) {
 	img := s.o.Cluster.Image()
 	t := img.TopicByID(q.Topic)

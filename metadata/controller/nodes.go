@@ -71,8 +71,8 @@ func (c *Controller) awaitAppliedBy(ctx context.Context, b *metadata.Broker, rev
 		short, done := context.WithTimeout(ctx, appliedTimeout)
 		_, err := appliedCall.Ask(short, c.calls, b.ID, appliedArgs{revision})
 		done()
-		if err == nil || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			break // COMPAT(0.2): an older version does not know the question
+		if err == nil || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			break
 		}
 		c.log.Debug().Err(err).Int32("broker", b.ID).Msg("a broker may not have applied the new leaders yet")
 		_ = backoff.Sleep(ctx, appliedPause)

@@ -90,8 +90,6 @@ type operation[A, R any] struct {
 	// recognize corrects the results of a later attempt, and may be nil. See retried.go for both.
 	again     func(first *metadata.Image) operation[A, R]
 	recognize func(first, now *metadata.Image, results []R)
-	// notFound are the errors of a removal whose object does not exist.
-	notFound []error
 	// byNameFor is how long the operation may wait for the controller before again replaces it; 0 for no limit.
 	byNameFor time.Duration
 }

@@ -147,7 +147,7 @@ func ask[A, R any](ctx context.Context, c *Controller, op operation[A, R], img *
 		return now.Revision < img.Revision || now.ControllerFence() == img.ControllerFence()
 	})
 	defer stop()
-	// With the flag, a controller of 0.4.0 reports success for whatever it does not find, before recognize can judge that. COMPAT(0.4)
+	// With the flag, a controller of 0.8.0 reports success for whatever it does not find, before recognize can judge that. COMPAT(0.8)
 	resp, err := op.call.Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
 	if err != nil {
 		return nil, 0, err
@@ -206,9 +206,7 @@ func (d *definition[A, R]) handle(c *Controller) {
 		}
 		coded := make([]callResult[R], len(results))
 		for i, r := range results {
-			if fault := op.fault(&r); req.Retried && rpc.AllAre(*fault, op.notFound...) {
-				*fault = nil
-			} else if *fault != nil {
+			if fault := op.fault(&r); *fault != nil {
 				coded[i].Code, coded[i].Text = protocol.Code(*fault), (*fault).Error()
 				*fault = nil
 			}

@@ -18,8 +18,7 @@ import (
 //   - The controller decides the next attempt like a first one. An error such as "not found" then becomes a success only if
 //     the request had something to do on first, and that has been done (operation.recognize).
 //
-// The node that repeats the request applies the rules, so they hold with a controller of any release. A node of 0.4.0 cannot
-// apply them. It flags its request as retried instead, and the controller then takes "not found" for a success. COMPAT(0.4)
+// The node that repeats the request applies the rules.
 
 // same is for an operation that can be sent again as it is: its decision is idempotent, or notices an earlier attempt by itself.
 func same[A, R any](*operation[A, R]) {}
@@ -31,7 +30,6 @@ func removal[A, R any](notFound ...error) func(*operation[A, R]) {
 }
 
 func (op *operation[A, R]) removes(notFound ...error) {
-	op.notFound = notFound
 	op.recognize = func(first, _ *metadata.Image, results []R) {
 		expected, _ := op.decide(state{op.c, first, false}, op.args)
 		if len(expected) != len(results) {

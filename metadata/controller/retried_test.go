@@ -21,7 +21,7 @@ func TestRemovalWhoseAnswerIsLost(t *testing.T) {
 		call := o.Call
 		o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
 			if bytes.Contains(message, []byte(`"retried"`)) {
-				t.Errorf("a controller of 0.4.0 would report success for anything: %s", message)
+				t.Errorf("a controller of 0.8.0 would report success for anything: %s", message)
 			}
 			answer, err := call(ctx, node, message)
 			if lose.Swap(false) {
@@ -180,19 +180,6 @@ func TestDeletionThatHasWaitedSparesTheNextTopicOfItsName(t *testing.T) {
 		cutOff.Store(false)
 		if r := <-late; !errors.Is(r[0].Err, kerr.RequestTimedOut) || controller.Image().Topic("t") == nil {
 			t.Errorf("%+v, and the new topic is %v", r, controller.Image().Topic("t"))
-		}
-	})
-}
-
-func TestRemovalThatAnOlderNodeRepeatsSucceeds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		controller, broker, _ := lossy(t)
-		args := []byte(`[{"Name":"gone"}]`)
-		for retried, want := range map[bool]int16{true: 0, false: kerr.UnknownTopicOrPartition.Code} {
-			resp, err := opDeleteTopics.call.Ask(t.Context(), broker.calls, controller.opts.NodeID, opRequest{args, retried})
-			if err != nil || resp.Results[0].Code != want || resp.Results[0].Result.Name != "gone" {
-				t.Errorf("retried %v: %+v, %v", retried, resp, err)
-			}
 		}
 	})
 }

@@ -237,37 +237,6 @@ func TestLaggingWatchStopsNoNode(t *testing.T) {
 	})
 }
 
-// older is the store of a controller that does not number its decrees.
-type older struct{ metadata.Store }
-
-func (s older) Txn(ctx context.Context, txn metadata.Txn) (metadata.TxnResult, error) {
-	var then []metadata.Op
-	for _, op := range txn.Then {
-		if op.Key != metadata.DecreeCountKey {
-			then = append(then, op)
-		}
-	}
-	return s.Store.Txn(ctx, metadata.Txn{If: txn.If, Then: then})
-}
-
-func TestOlderControllerStopsNoNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := memstore.New()
-		fail := func(err error) { t.Error(err) }
-		first := start(t, Options{Store: store, NodeID: 1})
-		old := start(t, Options{Store: older{store}, NodeID: 2})
-		broker := start(t, Options{Store: store, NodeID: 3, BrokerOnly: true, Fail: fail})
-		stamp := broker.Image().WriteNumber()
-		if err := first.Close(); err != nil || stamp == 0 {
-			t.Fatal(stamp, err)
-		}
-		eventually(t, old, "election", func(img *metadata.Image) bool { return img.ControllerID() == 2 })
-		create(t, old, "t", 1)
-		time.Sleep(time.Minute)
-		start(t, Options{Store: store, NodeID: 1, Stamp: stampOf(stamp), Fail: fail})
-	})
-}
-
 func TestEachDecreeHasTheNextNumber(t *testing.T) {
 	l := &link{Store: memstore.New()}
 	c := start(t, Options{Store: l})

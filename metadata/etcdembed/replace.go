@@ -46,8 +46,6 @@ func (r *replacement) advance(ctx context.Context, o *Options, former *remoteMem
 		switch {
 		case a.status.ProbedRuns:
 			return "", runsAlready(o.Name, former.address())
-		case a.members != nil && a.status.ID == 0: // COMPAT(0.5): 0.5.0 and earlier cannot probe
-			return "", lostData(o)
 		case a.status.ID != m.ID || !a.status.HasLeader:
 			r.silentSince = time.Time{}
 			return fmt.Sprintf("this controller has lost its metadata, and rejoins when all other voters are healthy: "+

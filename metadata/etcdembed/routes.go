@@ -155,11 +155,6 @@ func (r *routes) learn(a memberResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.Copy(r.reported, a.status.Peers)
-	if a.status.ID == 0 { // COMPAT(0.5): 0.5.0 and earlier dial the stored addresses
-		for _, m := range a.members {
-			r.reported[m.ID] = cmp.Or(m.PeerURLs...)
-		}
-	}
 }
 
 // trustStore ends the start: the stored addresses are up to date, and are those of this cluster.

@@ -11,7 +11,7 @@ import (
 const (
 	// clusterHeader has etcd's id of a cluster, which is not Kafka's cluster id.
 	clusterHeader = "X-Etcd-Cluster-ID"
-	// statusHeader adds a memberStatus to etcd's response to /members. 0.5.0 and earlier do not send it. COMPAT(0.5)
+	// statusHeader adds a memberStatus to etcd's response to /members.
 	statusHeader = "Gregor-Status"
 	// probeParameter of /members names a member that the server is to try to reach.
 	probeParameter = "probe"
@@ -50,7 +50,7 @@ func withStatus(o *Options, r *routes, next http.Handler) http.Handler {
 	})
 }
 
-// runsAt reports whether a member runs at an address, or a server that is starting and may be that member.
+// runsAt reports whether a member runs at an address, or a server that may be that member: it is starting, or gives no id.
 func runsAt(ctx context.Context, o *Options, id types.ID, address string) bool {
 	a := askAll(ctx, o, []string{address})[0]
 	return a.unclear || a.members != nil && (a.status.ID == id || a.status.ID == 0)

@@ -61,7 +61,6 @@ func (part *partition) needsMending(led replication.Led) bool {
 	if !led.Key.IsTiered() {
 		return false
 	}
-	// A controller of version 0.4 does not see these fields, and so leaves a key alone that differs in nothing else. COMPAT(0.4)
 	asked := (led.Key.Damaged || max(led.Start, led.Key.Start) < led.Key.LostEnd) && led.Key.Revision != part.mendedRevision
 	return hasGap(led) || part.verifyRequests > 0 || asked
 }

@@ -36,8 +36,7 @@ type readBack struct {
 	found damage
 }
 
-// readsBack says whether a read-back has steps left. One that has begun goes on if a controller of version 0.4 drops the request.
-// COMPAT(0.4)
+// readsBack says whether a read-back has steps left.
 func (part *partition) readsBack(led replication.Led) bool {
 	if b := part.readBack; b == nil || b.epoch != led.Epoch || b.head != led.Key.Object {
 		if part.readBack = nil; !led.Key.ReadBack {

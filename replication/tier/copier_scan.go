@@ -208,7 +208,7 @@ func (c *Copier) look(d *directory, p *replication.Partition, led replication.Le
 	if changed {
 		return finding{next: new(next)}
 	}
-	// The tasks do not wait for these changes, which a controller of version 0.4 ignores. COMPAT(0.4)
+	// The tasks do not wait for these changes, because the controller may be slow to store them.
 	if marks {
 		f.next = new(*led.Key)
 		f.next.Damaged = true

@@ -69,8 +69,6 @@ type call struct {
 	// Validation replaces the path in a broker's own request for schema validation.
 	Validation *validationRequest `json:"Validation,omitempty"`
 	clientTraits
-	// bySubjectOnly says that the ACLs of the topic alone would deny the request.
-	bySubjectOnly bool
 	// The leader sets incomplete, which says why it has no copy of a partition.
 	incomplete error
 }
@@ -267,9 +265,8 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	s.announceLeadership(ctx)
 	s.protectIDs(ctx)
 	others, outdated := s.otherPartitions(ctx)
-	uncertain := outdated != nil && !errors.Is(outdated, kerr.InvalidRequest) // COMPAT(0.4): an older release rejects requests for other partitions.
 	c = new(*c)
-	if uncertain && errors.Is(outdated, errNoCopy) {
+	if errors.Is(outdated, errNoCopy) {
 		c.incomplete = outdated
 	}
 	r, err := finish(s.api.dispatch(ctx, c, func(ctx context.Context, f change) (any, error) {
@@ -283,7 +280,7 @@ func (s *calls) here(ctx context.Context, c *call) (reply, error) {
 	}))
 	// Clients do not retry if a schema or a reference is missing, so that has to be certain.
 	switch missing := immutable && r.Status == http.StatusNotFound; {
-	case uncertain && (missing || r.Status == http.StatusUnprocessableEntity):
+	case outdated != nil && (missing || r.Status == http.StatusUnprocessableEntity):
 		return r, outdated
 	case missing:
 		return r, s.confirmation.request().wait(ctx)

@@ -6,7 +6,7 @@ import (
 )
 
 // clientTraits are the differences between client libraries that the body of a request does not show.
-// The zero value has to be safe for every client, because an older broker forwards none. COMPAT(0.4)
+// The zero value has to be safe for every client, because traitsOf recognizes only some.
 type clientTraits struct {
 	// These are as in registry.Draft.
 	CountsMapEntries     bool `json:"CountsMapEntries,omitempty"`

@@ -3,13 +3,11 @@ package rest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
-	"github.com/gregor-broker/gregor/schema/registry"
 )
 
 // CallName is the name of the inter-broker calls that Server.Answer handles.
@@ -20,10 +18,9 @@ var forwardCall = rpc.DefineAs[envelope, enveloped](rpc.Flat, CallName)
 
 type envelope struct {
 	Args *call `json:"args"`
-	// CheckedArgs replaces Args for a call that only ACLs of subjects allow. A broker of version 0.3.0 would
-	// ignore call.Client and serve all subjects. It rejects an envelope without Args. COMPAT(0.3)
+	// CheckedArgs is where a broker of release 0.8.0 puts a call that only ACLs of subjects allow. COMPAT(0.8)
 	CheckedArgs *call `json:"checkedArgs,omitempty"`
-	// Other replaces Args in a request to the leader of another partition than 0. Releases up to 0.4.0 reject it. COMPAT(0.4)
+	// Other replaces Args in a request to the leader of another partition than 0.
 	Other *partitionRequest `json:"other,omitempty"`
 }
 
@@ -32,16 +29,8 @@ type enveloped struct {
 }
 
 func (s *calls) there(ctx context.Context, leader int32, c *call) (reply, error) {
-	m := envelope{Args: c}
-	if c.bySubjectOnly {
-		m.Args, m.CheckedArgs = nil, c
-	}
-	out, err := forwardCall.Ask(ctx, s.router, leader, m)
+	out, err := forwardCall.Ask(ctx, s.router, leader, envelope{Args: c})
 	switch {
-	case errors.Is(err, rpc.ErrUnknownCall): // COMPAT(0.1)
-		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and is of a release without one", leader)}), nil
-	case errors.Is(err, kerr.InvalidRequest) && c.bySubjectOnly:
-		return failed(&registry.Error{Code: 50003, Message: fmt.Sprintf("broker %d leads the schema registry and does not know ACLs of subjects: upgrade that broker", leader)}), nil
 	case err != nil:
 		return reply{}, fmt.Errorf("broker %d: %w", leader, err)
 	case out.Results == nil:

@@ -12,8 +12,7 @@ import (
 )
 
 // A list of 1,000 schemas can have a gigabyte. So the broker that has the client's connection asks the
-// leader for one part after the other, and neither of them holds the whole response. A leader of
-// version 0.3.0 ignores call.InParts, and its only part is the whole list. COMPAT(0.3)
+// leader for one part after the other, and neither of them holds the whole response.
 
 // partBytes is the size after which a part ends.
 const partBytes = 2 << 20

@@ -55,13 +55,14 @@ func (s *Server) authorize(who webaccess.Client, r *route, c *call) error {
 		return p.requireTopic()
 	}
 	c.Client = &who
-	c.bySubjectOnly = !p.has(func(o metadata.ACLOperation) bool {
+	// The ACLs of the topic alone would deny such a request.
+	bySubjectOnly := !p.has(func(o metadata.ACLOperation) bool {
 		return a.Foresee(client, access.Question{Operation: o, Type: metadata.ACLTopic, Name: Topic}).Allowed
 	})
 	context, path, _ := splitContext(c.Path) // parse has checked the context
 	// Below /contexts/NAME, the routes of the global settings show the settings of that context.
 	if r.on == someSubjects && (r.needs != describe || context == registry.DefaultContext) {
-		if c.bySubjectOnly && p.has(func(o metadata.ACLOperation) bool { return a.AllowsSomeSubject(client, o) }) {
+		if bySubjectOnly && p.has(func(o metadata.ACLOperation) bool { return a.AllowsSomeSubject(client, o) }) {
 			return nil
 		}
 		return p.requireTopic()

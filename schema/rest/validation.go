@@ -64,7 +64,6 @@ func (s *Server) LoadValidator(ctx context.Context, v schemacheck.Version) (vali
 }
 
 func (s *Server) askForValidation(ctx context.Context, q *validationRequest, response any) error {
-	// A leader of an older release ignores the field, and does not know the path. COMPAT(0.7)
 	r := s.calls.do(ctx, &call{Method: http.MethodGet, Path: []string{"validation"}, Validation: q})
 	if r.Status != http.StatusOK {
 		return fmt.Errorf("the schema registry responds with status %d: %s", r.Status, r.Body)

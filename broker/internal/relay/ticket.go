@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/tagged"
 )
 
-// FetchTag is a tagged field of gregor's own, which older brokers ignore. In a Fetch request it has a Wish, and in an otherwise
+// FetchTag is a tagged field of gregor's own. In a Fetch request it has a Wish, and in an otherwise
 // empty response a Ticket.
 const FetchTag = tagged.Relay
 

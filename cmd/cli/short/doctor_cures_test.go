@@ -44,19 +44,3 @@ func TestCuresNameTheCluster(t *testing.T) {
 		}
 	}
 }
-
-func TestCuresOfOlderNodesNameTheCluster(t *testing.T) {
-	for cure, want := range map[string]string{
-		"See docs/topics.md":                                              "See docs/topics.md",
-		"To list them, run: gregor tier ls":                               "To list them, run: gregor tier ls",
-		"Run: gregor group delete -- '-x'":                                "Run: gregor group delete -b k:1 -- '-x'",
-		"Else, run: gregor group delete 'a run: gregor b'":                "Else, run: gregor group delete 'a run: gregor b' -b k:1",
-		"Run: gregor kafka-features --bootstrap-server HOST:PORT upgrade": "Run: gregor kafka-features --bootstrap-server k:1 upgrade",
-	} {
-		finding := diagnosis.Finding{Cure: cure}
-		finding.SplitOlderCure()
-		if got := aimedCure("", "", finding); got != want {
-			t.Errorf("got  %s\nwant %s", got, want)
-		}
-	}
-}

@@ -59,11 +59,7 @@ func Partition(img *metadata.Image, k share.Key) int32 {
 
 // Create creates the state of a share partition unless it exists.
 func (p *Persister) Create(ctx context.Context, k share.Key, start int64) error {
-	err := p.initialize(ctx, k, 0, start, condition(nil))
-	if errors.Is(err, kerr.FencedStateEpoch) {
-		return nil // COMPAT(0.3): how an earlier release says that the state exists and was reset
-	}
-	return err
+	return p.initialize(ctx, k, 0, start, condition(nil))
 }
 
 // Reset replaces the state of a share partition, or creates it.

@@ -13,7 +13,7 @@ import (
 )
 
 // conditionTag is the tagged field of a partition in which gregor's brokers add a condition to
-// Kafka's requests. An earlier release ignores the field and serves Kafka's request.
+// Kafka's requests.
 //
 //	InitializeShareGroupState  empty: the coordinator chooses the state epoch. The request's epoch is
 //	                           0 to create the state, or one above the epoch of the state to reset.
@@ -93,7 +93,7 @@ func SummaryTags(request kmsg.Tags, summary *share.Summary) kmsg.Tags {
 	return condition(binary.BigEndian.AppendUint64(nil, summary.Claim))
 }
 
-// claimOf reads what [SummaryTags] wrote. It returns 0 for the response of an earlier release. COMPAT(0.3)
+// claimOf reads what [SummaryTags] wrote. It returns 0 if the field is missing or too short.
 func claimOf(tags *kmsg.Tags) uint64 {
 	if b, _ := conditionOf(tags); len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)

@@ -171,13 +171,13 @@ func (r *Reconciler) inquire(ctx context.Context, pending unverifiedPartitions) 
 
 // resolve confirms or repairs, and returns the producers for which that was not possible yet.
 func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquiry) (left []int64) {
-	finding, canTell := r.askCoordinators(ctx, img, q)
+	finding := r.askCoordinators(ctx, img, q)
 	open, known := txn.ByProducer(q.Open), setOf(finding.Known)
 	var unknown []int64
 	for _, id := range sortedKeys(q.Epochs) {
 		switch {
 		case known[id] || len(open[id]) == 0:
-		case !canTell:
+		case img.Topic(metadata.TransactionsTopic) == nil: // the producer may have a coordinator whose topic this image lacks
 			q.confirm(r.o.Gate, open[id])
 		case finding.Complete:
 			unknown = append(unknown, id)
@@ -197,13 +197,12 @@ func (r *Reconciler) resolve(ctx context.Context, img *metadata.Image, q *inquir
 	return left
 }
 
-// askCoordinators confirms what a broker finds current without waiting for the other brokers. canTell is false
-// if a producer that nobody knows may still have a coordinator: one of an older release, or one without its topic. COMPAT(0.3)
-func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q *inquiry) (all examined, canTell bool) {
+// askCoordinators confirms what a broker finds current without waiting for the other brokers.
+func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q *inquiry) (all examined) {
 	ctx, cancel := context.WithTimeout(ctx, 4*examineTimeout)
 	defer cancel()
 	byLeader := ShardsByLeader(img.Topic(metadata.TransactionsTopic))
-	all.Complete, canTell = true, len(byLeader) > 0
+	all.Complete = true
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
@@ -216,11 +215,10 @@ func (r *Reconciler) askCoordinators(ctx context.Context, img *metadata.Image, q
 			defer mu.Unlock()
 			all.Add(response.Finding)
 			all.Complete = all.Complete && err == nil && response.Complete
-			canTell = canTell && (err == nil || !fromOlderRelease(err))
 		})
 	}
 	calls.Wait()
-	return all, canTell
+	return all
 }
 
 type examineRequest struct {

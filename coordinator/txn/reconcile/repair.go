@@ -59,8 +59,7 @@ func (r *Reconciler) observe(ctx context.Context, requests map[int32]partitionsR
 		found.Incomplete, found.unreached, found.silent = true, true, append(found.silent, silent...)
 		return found, nil
 	}
-	// A broker that is too old will never answer, so no producer may wait for it.
-	found.unreached = found.Incomplete || err != nil && !fromOlderRelease(err)
+	found.unreached = found.Incomplete || err != nil
 	found.Incomplete = found.unreached || len(led) < len(requests)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,7 +158,7 @@ func (r *Reconciler) collectLastMarkers(ctx context.Context, requests map[int32]
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		err := r.askLastMarkers(ctx, changed(some, func(q *partitionsRequest) { q.Strict = strict }), e, wanted)
 		cancel()
-		if strict && err != nil && !fromOlderRelease(err) {
+		if strict && err != nil {
 			return err
 		}
 	}

@@ -61,10 +61,6 @@ func (s Scope) check(img *metadata.Image) error {
 	return ErrNotHeld
 }
 
-// fromOlderRelease reports whether all brokers that failed a call about a running cluster are too old to reconcile one.
-// Such a broker lacks the call, or takes the request for that of a link which has ended. COMPAT(0.4)
-func fromOlderRelease(err error) bool { return rpc.AllAre(err, rpc.ErrUnknownCall, rpc.ErrObsolete) }
-
 // ShardsByLeader lists the partitions of a topic, which may be nil, by the broker that leads them.
 func ShardsByLeader(t *metadata.Topic) map[int32][]int32 {
 	out := map[int32][]int32{}

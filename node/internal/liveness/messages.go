@@ -106,7 +106,7 @@ func (m *Monitor) metadataStatusFor(img *metadata.Image, other identity) metadat
 	return n
 }
 
-// exchange sends a heartbeat. A node of an earlier version, or one that refuses the call, has responded too. COMPAT(0.3)
+// exchange sends a heartbeat. A node that rejects the call has responded too.
 func (m *Monitor) exchange(ctx context.Context, h heartbeat) (r heartbeatResponse, responded bool) {
 	r, err := heartbeatCall.Ask(ctx, m.o.Calls, h.To.ID, h)
 	var rejection *kerr.Error

@@ -2,8 +2,8 @@ package backup
 
 import (
 	"context"
-	"strings"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -46,7 +46,7 @@ func (p *Point) LeftOut() (topics []string) {
 }
 
 func disablesCopy(t *metadata.Topic) bool {
-	return strings.EqualFold(strings.TrimSpace(t.Configs["remote.log.copy.disable"]), "true")
+	return text.IsTrue(t.Configs["remote.log.copy.disable"])
 }
 
 func (p *Point) rangesOf(topic string) (ranges []Cut) {

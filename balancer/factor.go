@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
@@ -173,7 +173,7 @@ func factorRuleProblem(img *metadata.Image, t *metadata.Topic, factor int) strin
 func (b *Balancer) minISROf(t *metadata.Topic, leader int32) int {
 	const key = "min.insync.replicas"
 	minISR := b.permits.settings.minISR(t)
-	if ofLeader, err := strconv.Atoi(b.history.img.TopicDefaults(leader)[key]); err == nil && t.Configs[key] == "" {
+	if ofLeader, ok := text.IntValue(b.history.img.TopicDefaults(leader)[key]); ok && t.Configs[key] == "" {
 		return max(minISR, ofLeader)
 	}
 	return minISR

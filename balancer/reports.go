@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
@@ -104,7 +104,7 @@ func (s *brokerReports) highPercent(img *metadata.Image, broker int32, controlle
 	// The metadata has a change of the key before the broker reports it.
 	for _, name := range []string{"", strconv.Itoa(int(broker))} {
 		value := img.Config(metadata.ConfigResource{Type: metadata.ConfigBroker, Name: name})[highKey]
-		if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
+		if n, ok := text.IntValue(value); ok {
 			percent = n
 		}
 	}

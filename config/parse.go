@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // Value is the parsed value of a key.
@@ -90,18 +92,15 @@ func (k *Key) DefaultValue() Value {
 // parse follows ConfigDef.parseType: it trims, and it accepts what Java's
 // number parsers accept. The second result is the reason of a refusal.
 func parse(t Type, raw string) (Value, string) {
-	s := strings.TrimFunc(raw, func(r rune) bool { return r <= ' ' })
+	s := text.TrimValue(raw)
 	v := Value{Raw: s}
 	switch t {
 	case TypeBoolean:
-		switch {
-		case strings.EqualFold(s, "true"):
-			v.Raw, v.flag = "true", true
-		case strings.EqualFold(s, "false"):
-			v.Raw = "false"
-		default:
+		flag, ok := text.BoolValue(s)
+		if !ok {
 			return v, "Expected value to be either true or false"
 		}
+		v.Raw, v.flag = strconv.FormatBool(flag), flag
 	case TypeInt, TypeShort, TypeLong:
 		bits := map[Type]int{TypeInt: 32, TypeShort: 16, TypeLong: 64}[t]
 		n, err := strconv.ParseInt(s, 10, bits)

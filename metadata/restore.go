@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // A backup is older than the logs. Its ISRs may have fallen behind since, and its replicas may have
@@ -107,7 +109,7 @@ func (r Restore) Knows(img *Image, broker int32) bool {
 
 // DeletionPaused says whether log.deletion.paused is set for all brokers.
 func (i *Image) DeletionPaused() bool {
-	return strings.EqualFold(strings.TrimSpace(i.Config(allBrokers())[deletionPausedKey]), "true")
+	return text.IsTrue(i.Config(allBrokers())[deletionPausedKey])
 }
 
 // RestorationFrom returns the writes that restore a backup into an empty store, ordered so that each

@@ -3,10 +3,11 @@ package metadata
 import (
 	"fmt"
 	"maps"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // SchemasTopic stores the schema registry. Clients create this topic too, such as MirrorMaker or another registry, so the
@@ -50,7 +51,7 @@ func guardSchemasConfigs(t *Topic, rules ConfigRules, next map[string]string) (p
 		return schemasNeedPolicy
 	}
 	least := SchemasMinISR(t, rules.SchemasMinISR)
-	if n, err := strconv.Atoi(strings.TrimSpace(next[minISRKey])); err == nil && n < least && next[minISRKey] != t.Configs[minISRKey] {
+	if n, ok := text.IntValue(next[minISRKey]); ok && n < least && next[minISRKey] != t.Configs[minISRKey] {
 		return fmt.Sprintf("The topic %s must have min.insync.replicas=%d or more while %d replicas are in sync. "+
 			"To allow less, lower transaction.state.log.min.isr.", SchemasTopic, least, len(t.Partitions[0].ISR))
 	}

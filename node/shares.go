@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -62,7 +63,7 @@ const deadLetterVersion = 2
 func deadLetterSettings(v *config.Values, img *metadata.Image, id string) deadletter.Settings {
 	own := img.Config(metadata.ConfigResource{Type: metadata.ConfigGroup, Name: id})
 	s := deadletter.Settings{
-		Topic: own[deadLetterTopic], Copy: own["errors.deadletterqueue.copy.record.enable"] == "true",
+		Topic: own[deadLetterTopic], Copy: text.IsTrue(own["errors.deadletterqueue.copy.record.enable"]),
 		Prefix: v.String("errors.deadletterqueue.topic.name.prefix"), Create: v.Bool("errors.deadletterqueue.auto.create.topics.enable"),
 		RecordLocks: int(v.GroupInt("share.partition.max.record.locks", own)),
 	}

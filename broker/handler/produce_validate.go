@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/incident"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -78,7 +78,7 @@ func (c *produceCall) isDeadLetterWrite(b *Broker, r *Request, topic string) boo
 		return false
 	}
 	t := b.Cluster.Image().Topic(topic)
-	return t != nil && strings.EqualFold(strings.TrimSpace(t.Configs["errors.deadletterqueue.group.enable"]), "true")
+	return t != nil && text.IsTrue(t.Configs["errors.deadletterqueue.group.enable"])
 }
 
 // awaitRegistry repeats an append that needed the registry. It holds neither a turn of bulk work nor decompressed records meanwhile.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -111,7 +112,7 @@ func checkTopicConfigs(v *config.Values, configs map[string]string) error {
 	if c.MinCompactionLagMs > c.MaxCompactionLagMs {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", c.MinCompactionLagMs, c.MaxCompactionLagMs)
 	}
-	if c.BucketReplication && strings.EqualFold(strings.TrimSpace(configs["errors.deadletterqueue.group.enable"]), "true") {
+	if c.BucketReplication && text.IsTrue(configs["errors.deadletterqueue.group.enable"]) {
 		return errors.New("bucket.replication.enable is not allowed for a dead-letter topic, because its slow writes would delay all share groups.")
 	}
 	if c.RemoteStorage {

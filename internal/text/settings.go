@@ -14,6 +14,33 @@ func IsSize(key string) bool { return strings.HasSuffix(key, ".bytes") || isByte
 
 func isByteRate(key string) bool { return strings.HasSuffix(key, "_byte_rate") }
 
+// TrimValue removes what Kafka ignores around the value of a setting. The metadata has values as clients wrote them.
+func TrimValue(value string) string {
+	return strings.TrimFunc(value, func(r rune) bool { return r <= ' ' })
+}
+
+// BoolValue reads the value of a boolean setting as Kafka does.
+func BoolValue(value string) (isTrue, ok bool) {
+	value = TrimValue(value)
+	isTrue = strings.EqualFold(value, "true")
+	return isTrue, isTrue || strings.EqualFold(value, "false")
+}
+
+// IsTrue is [BoolValue] for a setting that is false by default.
+func IsTrue(value string) bool {
+	isTrue, _ := BoolValue(value)
+	return isTrue
+}
+
+// IntValue reads the value of an integer setting as Kafka does.
+func IntValue(value string) (n int, ok bool) {
+	if value = TrimValue(value); value == "" {
+		return 0, false // most settings are not set, and the error of Atoi would be allocated
+	}
+	n, err := strconv.Atoi(value)
+	return n, err == nil
+}
+
 // PlainValue converts the value of a setting or a quota to Kafka's notation. It leaves any other text for the broker to check.
 func PlainValue(key, text string) string {
 	text = strings.TrimSpace(text)

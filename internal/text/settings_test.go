@@ -39,3 +39,16 @@ func FuzzPlainValue(f *testing.F) {
 		}
 	})
 }
+
+func TestStoredValues(t *testing.T) {
+	for value, want := range map[string][2]bool{"true": {true, true}, " TRUE\n": {true, true}, "\x00fAlse": {false, true}, "1": {}, "t": {}, "": {}} {
+		if isTrue, ok := BoolValue(value); [2]bool{isTrue, ok} != want || IsTrue(value) != want[0] {
+			t.Errorf("%q is read as %t, %t", value, isTrue, ok)
+		}
+	}
+	for value, want := range map[string]int{"2": 2, " +2\t": 2, "-1": -1, "2k": 0, "": 0} {
+		if n, ok := IntValue(value); n != want || ok != (want != 0) {
+			t.Errorf("%q is read as %d, %t", value, n, ok)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -51,7 +52,7 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 		}
 		want := d.wanted(t, here, in, f)
 		want.Unsigned = unsigned[t.Name]
-		if img.IsShadow(here) && here.Configs[tieredKey] == "true" && want.Configs[tieredKey] != "true" && d.o.Config.AllowsTieredTopics() {
+		if img.IsShadow(here) && text.IsTrue(here.Configs[tieredKey]) && !text.IsTrue(want.Configs[tieredKey]) && d.o.Config.AllowsTieredTopics() {
 			want.Configs = d.endTiering(img, here, want.Configs, gathered(), f)
 		}
 		if current[t.Name] = img.IsShadow(here) && !differs(here, want); !current[t.Name] {

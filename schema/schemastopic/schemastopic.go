@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 )
@@ -42,7 +42,7 @@ func Maintain(ctx context.Context, cluster *controller.Controller, broker int32,
 }
 
 func failure(op metadata.ConfigOp, t *metadata.Topic) string {
-	if op.Key == "cleanup.policy" && t != nil && strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
+	if op.Key == "cleanup.policy" && t != nil && text.IsTrue(t.Configs["remote.storage.enable"]) {
 		return "the schema registry's topic cannot be compacted while it has remote.storage.enable=true; no schema expires meanwhile; " +
 			"turning that setting off deletes the schemas that are only in the bucket: see docs/schema-registry.md"
 	}

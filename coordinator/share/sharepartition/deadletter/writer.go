@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -169,7 +170,7 @@ func (w *Writer) topic(ctx context.Context, s Settings) (*metadata.Topic, error)
 			return nil, fmt.Errorf("the dead-letter topic %q is not there: %w", s.Topic, errors.Join(kerr.LeaderNotAvailable, err))
 		}
 	}
-	if t.Configs[enable] != "true" {
+	if !text.IsTrue(t.Configs[enable]) {
 		return nil, bad("lacks the topic setting " + enable + "=true")
 	}
 	return t, nil

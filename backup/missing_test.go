@@ -106,7 +106,9 @@ func TestTheRecordsEndBeforeMarkersAndEmptyBatches(t *testing.T) {
 	logs := openLogs(t, vfs.NewMem(), 1)
 	// An r is a record and an m is a marker. An e is an empty batch, and an underscore skips a million offsets.
 	for n, layout := range []string{"", "r", "m", "rm", "rrme_e", "r_rm", "rme_ee_e", "e_e", "rrrmmmmmmmrmmmmm", "rm_e_r"} {
-		draft, err := logs.Draft("/d", storage.TopicPartition{Topic: "t", Partition: int32(n)}, storage.TopicID{1}, 0, 100, 1<<40)
+		draft, err := logs.BeginDraft("/d", storage.DraftOptions{
+			TopicPartition: storage.TopicPartition{Topic: "t", Partition: int32(n)}, ID: storage.TopicID{1}, SegmentBytes: 100, SegmentMs: 1 << 40,
+		})
 		must(t, err)
 		var offset, want int64
 		for _, kind := range layout {

@@ -18,7 +18,9 @@ import (
 func (l *lab) survivor(shared, deposed, highWatermark int64) (*vfs.Mem, *storage.Manager) {
 	disk := vfs.NewMem()
 	logs := openLogs(l.t, disk, 1)
-	draft, err := logs.Draft("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID(labTopic), 0, 1<<20, 1<<40)
+	draft, err := logs.BeginDraft("/d", storage.DraftOptions{
+		TopicPartition: storage.TopicPartition{Topic: "t"}, ID: storage.TopicID(labTopic), SegmentBytes: 1 << 20, SegmentMs: 1 << 40,
+	})
 	must(l.t, err)
 	for offset := range shared + deposed {
 		batch := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: 2*int32(shared) - 1, BaseTimestamp: 1}, []protocol.Record{{Value: []byte("!")}}))

@@ -12,9 +12,9 @@ import (
 // limit, 0 means unlimited, and a negative value rejects all connections.
 type ConnectionLimits struct {
 	// Of the whole broker: max.connections and max.connection.creation.rate, the latter
-	// for each second.
+	// for each second. Beyond Most, a connection waits for another to end.
 	Most, Rate int
-	// PerIP is max.connections.per.ip, ByAddr its overrides.
+	// PerIP is max.connections.per.ip, ByAddr its overrides. Beyond them, a connection is closed at once.
 	PerIP  int
 	ByAddr map[netip.Addr]int
 	// Listeners has those of listeners, by their names in lower case.
@@ -42,7 +42,6 @@ type admission struct {
 
 func newAdmission(o *Options) admission {
 	return admission{
-		limits: ConnectionLimits{Most: o.MaxConnections, PerIP: o.MaxConnectionsPerIP, ByAddr: o.MaxConnectionsByAddr},
 		nodes:  strings.ToLower(o.Handler.Config.InterBrokerListener()),
 		served: map[string]bool{}, live: map[string]int{}, byAddr: map[netip.Addr]int{},
 		rates: map[string]*rate{}, windows: o.QuotaWindows, window: o.QuotaWindow,

@@ -57,8 +57,9 @@ func (c *client) silentFor(d time.Duration) {
 // TestBrokersGetIn: the listener between brokers is open when max.connections is
 // reached, and the connection of a client that was used longest ago makes room.
 func TestBrokersGetIn(t *testing.T) {
-	b := startBroker(t, func(o *Options) { o.MaxConnections = 2 }, config.Line{Key: "listeners", Value: "PLAINTEXT://:9092,CLIENTS://:9093"},
+	b := startBroker(t, nil, config.Line{Key: "listeners", Value: "PLAINTEXT://:9092,CLIENTS://:9093"},
 		config.Line{Key: "listener.security.protocol.map", Value: "PLAINTEXT:PLAINTEXT,CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT"})
+	b.s.Limit(ConnectionLimits{Most: 2})
 	clients := b.second("CLIENTS")
 	first, second := dialAt(t, clients), dialAt(t, clients)
 	for _, client := range []*client{first, second, first} {

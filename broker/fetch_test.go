@@ -130,7 +130,7 @@ func TestFetchVersions(t *testing.T) {
 			}
 		}
 	}
-	if b.s.o.Metrics.SendfileBytes() == 0 {
+	if b.s.o.Metrics.sendfileBytes.Load() == 0 {
 		t.Error("nothing went by sendfile")
 	}
 }

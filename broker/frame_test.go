@@ -427,7 +427,8 @@ func TestNeverReadingClient(t *testing.T) {
 
 func TestConnectionLimits(t *testing.T) {
 	t.Run("per address", func(t *testing.T) {
-		b := startBroker(t, func(o *Options) { o.MaxConnectionsPerIP = 2 })
+		b := startBroker(t, nil)
+		b.s.Limit(ConnectionLimits{PerIP: 2})
 		first, second := b.dial(), b.dial()
 		first.ask(apiVersionsRequest(0))
 		second.ask(apiVersionsRequest(0))
@@ -446,12 +447,14 @@ func TestConnectionLimits(t *testing.T) {
 	})
 	t.Run("overrides", func(t *testing.T) {
 		addrs := map[netip.Addr]int{netip.MustParseAddr("127.0.0.1"): 1}
-		b := startBroker(t, func(o *Options) { o.MaxConnectionsByAddr = addrs })
+		b := startBroker(t, nil)
+		b.s.Limit(ConnectionLimits{ByAddr: addrs})
 		b.dial().ask(apiVersionsRequest(0))
 		b.dial().expectClosed()
 	})
 	t.Run("of the broker", func(t *testing.T) {
-		b := startBroker(t, func(o *Options) { o.MaxConnections = 2 })
+		b := startBroker(t, nil)
+		b.s.Limit(ConnectionLimits{Most: 2})
 		first, second := b.dial(), b.dial()
 		first.ask(apiVersionsRequest(0))
 		second.ask(apiVersionsRequest(0))

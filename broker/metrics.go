@@ -115,10 +115,6 @@ func (s *Server) ProduceTimes() histogram.Durations {
 	return histogram.Durations{Bounds: latencyBounds[:], Counts: sum.buckets[:], Sum: time.Duration(sum.nanos)}
 }
 
-// SendfileBytes is the number of bytes that went from files to sockets without
-// a copy.
-func (m *Metrics) SendfileBytes() int64 { return m.sendfileBytes.Load() }
-
 func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("gregor_network_"+name, help, labels, nil)
 }

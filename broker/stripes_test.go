@@ -125,7 +125,7 @@ func TestMetricsSumTheStripes(t *testing.T) {
 		m.sendfileBytes.add(stripe, 10)
 	}
 	got := m.api(keyFetch)
-	if got.requests != maxStripes || got.buckets[1] != maxStripes || got.failed != 1 || got.nanos != maxStripes*int64(latencyBounds[1]) || m.SendfileBytes() != maxStripes*10 {
-		t.Errorf("%+v, %d bytes", got, m.SendfileBytes())
+	if got.requests != maxStripes || got.buckets[1] != maxStripes || got.failed != 1 || got.nanos != maxStripes*int64(latencyBounds[1]) || m.sendfileBytes.Load() != maxStripes*10 {
+		t.Errorf("%+v, %d bytes", got, m.sendfileBytes.Load())
 	}
 }

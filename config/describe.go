@@ -6,7 +6,6 @@ type ConfigSource int8
 
 // The sources.
 const (
-	UnknownConfig        ConfigSource = 0
 	DynamicTopic         ConfigSource = 1
 	DynamicBroker        ConfigSource = 2
 	DynamicDefaultBroker ConfigSource = 3

@@ -664,8 +664,6 @@ func (e *editor) offline(topic ID, n int32, p *Partition) []int32 {
 
 // Delta names what differs between two images.
 type Delta struct {
-	// From and To are the revisions of the images.
-	From, To int64
 	// Topics is sorted by name. A topic that was deleted and created again
 	// is two entries, first the deletion.
 	Topics []TopicDelta
@@ -702,7 +700,7 @@ type TopicDelta struct {
 // Diff returns what changed from old to new. What both share is skipped, so
 // that it costs by what changed, not by what there is.
 func Diff(old, new *Image) *Delta {
-	d := &Delta{From: old.Revision, To: new.Revision, Relisted: old.listing != new.listing}
+	d := &Delta{Relisted: old.listing != new.listing}
 	diff(old.topics, new.topics, func(_ string, a *Topic, _ bool, b *Topic, _ bool) {
 		// A shadow that is made again has the id that it had.
 		if a != nil && b != nil && (a.ID != b.ID || (a.Link != "" || b.Link != "") && a.Created != b.Created) {

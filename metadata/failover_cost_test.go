@@ -43,7 +43,7 @@ func TestFailoverAllocations(t *testing.T) {
 	var fenced, swept *Image
 	fencing := write(put(regKey(2), regRecord{V: 1, Fenced: true}))
 	count("fencing", 1.1, func() { fenced = apply(healthy, fencing) })
-	count("the sweep", 8, func() { changes = SweepOn(fenced, &Env{}, 2) })
+	count("the sweep", 8, func() { changes = Sweep(fenced, &Env{}, 2) })
 	records := write(changes...)
 	count("the new records", 1.1, func() { swept = apply(fenced, records) })
 

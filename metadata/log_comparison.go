@@ -125,7 +125,7 @@ func UncleanElections(img *Image, env *Env, forced bool) map[int32][]PartitionID
 	return UncleanElectionsOn(img, env, forced)
 }
 
-// UncleanElectionsOn is UncleanElections for the partitions that SweepOn looks at.
+// UncleanElectionsOn is UncleanElections for the partitions that Sweep looks at.
 func UncleanElectionsOn(img *Image, env *Env, forced bool, brokers ...int32) map[int32][]PartitionID {
 	asked := map[int32][]PartitionID{}
 	running := func(id int32) bool { return img.alive(id) && img.registered(id) && img.Broker(id).Active() }

@@ -100,7 +100,7 @@ func TestSweepOfWhatChanged(t *testing.T) {
 				changed := seen.Changed(w.img)
 				all, some := metadata.Sweep(w.img, env), []metadata.Change(nil)
 				if len(changed) > 0 {
-					some = metadata.SweepOn(w.img, env, changed...)
+					some = metadata.Sweep(w.img, env, changed...)
 					waited := waiting
 					if a, b := asked(ask()), asked(metadata.UncleanElectionsOn(w.img, env, false, changed...)); a != b && !waited {
 						t.Fatalf("would ask\n%s\nnot\n%s", b, a)

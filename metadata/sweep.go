@@ -6,11 +6,10 @@ import "slices"
 // are up. Each change compares the revision of the value that it replaces, so that the caller may
 // write any subset and call Sweep again for the rest. Changes that replace a leader come first,
 // because clients cannot read or write those partitions until then.
-func Sweep(img *Image, env *Env) []Change { return SweepOn(img, env) }
-
-// SweepOn is Sweep. With brokers, only the partitions that have a replica on one of them are looked at: those
+//
+// With brokers, only the partitions that have a replica on one of them are looked at: those
 // that changed since all partitions were as they should be; see Seen.
-func SweepOn(img *Image, env *Env, brokers ...int32) []Change {
+func Sweep(img *Image, env *Env, brokers ...int32) []Change {
 	var leaders, others []Change
 	var topic *Topic
 	var r rules

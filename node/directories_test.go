@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/storage"
@@ -163,7 +164,7 @@ func TestDirectories(t *testing.T) {
 	}
 	for name, s := range metadataStates {
 		lay(t, filepath.Join(root, "metadata", name), s.files)
-		layMember(t, member, filepath.Join(root, "metadata", name, etcdembed.DirName), s.member)
+		layMember(t, member, filepath.Join(root, "metadata", name, etcd.DirName), s.member)
 	}
 	before, tried := tree(t, root), 0
 	for role, r := range roles {

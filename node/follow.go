@@ -15,7 +15,7 @@ import (
 // newFollow makes this broker's part in following another cluster. It comes before other brokers can call.
 func (n *Node) newFollow(o Options) {
 	n.cutover = cutover.New(cutover.Options{
-		Calls: n.calls, Controller: n.controller, Partitions: n.partitions, Groups: n.groups, Transactions: n.txns, Reconciler: n.reconciler,
+		Calls: n.calls, Controller: n.controller, Groups: n.groups, Transactions: n.txns, Reconciler: n.reconciler,
 		ShareStates: n.shares.States.(*runtime.Runtime[*share.Shard]), SharePersister: n.shares.Persister,
 		NewShareDriver: func(groupID string, onShard func(runtime.Handler[*group.Shard]) (any, error)) cutover.ShareDriver {
 			driver := n.shares.StatesOf(groupID, n.image, onShard)

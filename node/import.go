@@ -124,7 +124,7 @@ func inherit(ctx context.Context, store metadata.Store, o *Options) error {
 	if record.V != importedMetadataVersion {
 		return fmt.Errorf("%s: written in version %d, this gregor reads %d", name, record.V, importedMetadataVersion)
 	}
-	l := &controller.Legacy{ClusterID: record.ClusterID, Claim: record.Claim}
+	l := &controller.Legacy{Claim: record.Claim}
 	for _, p := range record.Puts {
 		l.Ops = append(l.Ops, metadata.Op{Kind: metadata.OpPut, Key: p.Key, Value: p.Value})
 	}

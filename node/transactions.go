@@ -78,7 +78,7 @@ func (n *Node) newTransactions(o Options) error {
 	})
 	n.onClose(closeMarkers, n.markers.Close)
 	n.reconciler = reconcile.New(reconcile.Options{
-		NodeID: n.id, Calls: n.calls, Image: image, Partitions: n.partitions, Transactions: txns, Markers: n.markers, Gate: gate,
+		Calls: n.calls, Image: image, Partitions: n.partitions, Transactions: txns, Markers: n.markers, Gate: gate,
 		Await:         func(ctx context.Context, met func(*metadata.Image) bool) error { return n.controller.Await(ctx, met) },
 		SweepInterval: max(cfg.TimeoutInterval, time.Second), Log: n.log,
 	})

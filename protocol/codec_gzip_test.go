@@ -50,26 +50,25 @@ func TestGzipAtOnceOrStreamed(t *testing.T) {
 	of := func(parts ...[]byte) Batch { return withPayload(Gzip, bytes.Join(parts, nil), b.Count()) }
 	large := Batch(AppendBatch(nil, BatchParams{Codec: Gzip}, []Record{{Value: make([]byte, gunzip.MaxSize)}}))
 	for name, c := range map[string]struct {
-		batch           Batch
-		limits          Limits
-		atOnce, crowded bool
-		err             error
+		batch  Batch
+		limits Limits
+		atOnce bool
+		err    error
 	}{
 		"at the limits":          {batch: b, limits: Limits{Total: size, Memory: size}, atOnce: true},
 		"above the total":        {batch: b, limits: Limits{Total: size - 1, Memory: size}, err: ErrTooLarge},
-		"above the memory":       {batch: b, limits: Limits{Total: size, Memory: size - 1}, crowded: true},
+		"above the memory":       {batch: b, limits: Limits{Total: size, Memory: size - 1}},
 		"above the maximum size": {batch: large, limits: testLimits},
 		"a header flag":          {batch: withTextFlag(b), limits: testLimits},
 		"padding":                {batch: of(payload, make([]byte, 5)), limits: testLimits},
 		"a second trailer":       {batch: of(payload, payload[len(payload)-8:]), limits: testLimits},
 		"two members":            {batch: of(gzipped(t, plain[:size/2]), gzipped(t, plain[size/2:])), limits: testLimits},
 	} {
-		c.limits.Crowd = func() {}
 		s := OpenRecords(c.batch, c.limits)
 		for _, ok := s.Next(); ok; _, ok = s.Next() {
 		}
-		if atOnce := s.unpack.gzip == nil; atOnce != c.atOnce || s.Crowded() != c.crowded || !errors.Is(s.Err(), c.err) {
-			t.Errorf("%s: at once %v, crowded %v, %v", name, atOnce, s.Crowded(), s.Err())
+		if atOnce := s.unpack.gzip == nil; atOnce != c.atOnce || !errors.Is(s.Err(), c.err) {
+			t.Errorf("%s: at once %v, %v", name, atOnce, s.Err())
 		}
 		s.Close()
 	}

@@ -71,9 +71,6 @@ func (s *RecordStream) Close() {
 // one of [Decompress] or [ErrNeedsMemory].
 func (s *RecordStream) Err() error { return s.err }
 
-// Crowded reports whether [Limits.Crowd] was called.
-func (s *RecordStream) Crowded() bool { return s.unpack.crowded }
-
 // Unpacked is how many bytes were decompressed so far. That can be the whole payload, even
 // before the first call of Next.
 func (s *RecordStream) Unpacked() int { return s.unpack.total + s.unpack.discarded }

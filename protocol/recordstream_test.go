@@ -161,10 +161,9 @@ func TestRecordStreamLimits(t *testing.T) {
 	}
 	for codec := Gzip; codec <= Zstd; codec++ {
 		b := Batch(AppendBatch(nil, BatchParams{BaseTimestamp: 1, Codec: codec}, records))
-		crowded := 0
-		limits := Limits{Total: 41 << 20, Memory: 8 << 20, Crowd: func() { crowded++ }}
-		if n, err := walk(b, limits); n != len(records) || err != nil || crowded != 1 {
-			t.Errorf("%v: %d records, %v, crowded %d times", codec, n, err, crowded)
+		limits := Limits{Total: 41 << 20, Memory: 8 << 20}
+		if n, err := walk(b, limits); n != len(records) || err != nil {
+			t.Errorf("%v: %d records, %v", codec, n, err)
 		}
 		if used := allocated(func() { _, _ = walk(b, limits) }); used > 9<<20 {
 			t.Errorf("%v: %d MB allocated", codec, used>>20)

@@ -19,9 +19,6 @@ type Limits struct {
 	// Memory is how much of that may be in memory at a time. A payload whose
 	// codec needs more is [ErrNeedsMemory].
 	Memory int
-	// Crowd is called, if it is there, when a batch has unpacked to more than
-	// Memory in all: what takes so long may have to wait for its turn.
-	Crowd func()
 }
 
 // ErrNeedsMemory says that a payload cannot be read piece by piece within the
@@ -39,12 +36,11 @@ type unpacker struct {
 	// discarded is the most that was unpacked by an attempt that failed.
 	discarded int
 
-	begun   bool
-	crowded bool
-	lz4     lz4Frame
-	sum     xxh32Digest // of the LZ4 frame, where it has one
-	gzip    *gzipStream // nil: the payload is unpacked at once
-	zstd    *zstdStream // nil: the payload is unpacked at once
+	begun bool
+	lz4   lz4Frame
+	sum   xxh32Digest // of the LZ4 frame, where it has one
+	gzip  *gzipStream // nil: the payload is unpacked at once
+	zstd  *zstdStream // nil: the payload is unpacked at once
 }
 
 // Sizes of pieces. What is in the processor's cache is walked for nearly
@@ -58,7 +54,7 @@ const (
 
 func (u *unpacker) open(c Codec, src []byte, limits Limits) {
 	u.codec, u.src, u.limits = c, src, limits
-	u.total, u.discarded, u.begun, u.crowded = 0, 0, false, false
+	u.total, u.discarded, u.begun = 0, 0, false
 }
 
 // close gives back what the codec took, and what aliases the payload.
@@ -95,10 +91,6 @@ func (u *unpacker) next() ([]byte, error) {
 	}
 	if u.total += len(piece); u.total > u.limits.Total {
 		return nil, ErrTooLarge
-	}
-	if u.total > u.limits.Memory && !u.crowded && u.limits.Crowd != nil {
-		u.crowded = true
-		u.limits.Crowd()
 	}
 	return piece, nil
 }

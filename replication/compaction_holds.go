@@ -5,15 +5,13 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/internal/compaction"
-	"github.com/gregor-broker/gregor/storage"
 )
 
 // CompactionHold is a replica for which the other replicas keep tombstones and transaction markers, and which is not merely a little
 // later with its own compaction. It is a follower that is out of the ISR or has missed the leader's last two cleans, or a leader that
 // has missed a follower's last two cleans.
 type CompactionHold struct {
-	Partition storage.TopicPartition
-	Replica   int32
+	Replica int32
 	// Offsets is the number of offsets in which tombstones and markers stay because of the replica.
 	Offsets int64
 	// InISR means that the replica is running, so that its cleaner is disabled, has failed or is too slow.
@@ -64,11 +62,11 @@ func (p *Partition) compactionHolds() (holds []CompactionHold, _ error) {
 		}
 		held, inISR := own.Clean-max(r.clean, own.Removal, log.LogStartOffset()), slices.Contains(l.state.isr, r.ID)
 		if held > 0 && (!inISR || r.clean < log.CleanBeforeLastTwo()) {
-			holds = append(holds, CompactionHold{p.TopicPartition(), r.ID, held, inISR})
+			holds = append(holds, CompactionHold{r.ID, held, inISR})
 		}
 	}
 	if heldByLeader > 0 {
-		holds = append(holds, CompactionHold{p.TopicPartition(), p.env.nodeID, heldByLeader, true})
+		holds = append(holds, CompactionHold{p.env.nodeID, heldByLeader, true})
 	}
 	return holds, nil
 }

@@ -46,9 +46,6 @@ func TestTopicIsUsableAtOnce(t *testing.T) {
 	if _, err := w.m.PartitionByID(storage.TopicID{9}, 0); !errors.Is(err, kerr.UnknownTopicID) {
 		t.Error(err)
 	}
-	if name, ok := w.m.TopicName(topic.id()); name != "t" || !ok {
-		t.Error(name, ok)
-	}
 	if s := w.m.Stats(); s != (Stats{Partitions: 3, Leaders: 3}) {
 		t.Errorf("%+v", s)
 	}

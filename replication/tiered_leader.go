@@ -58,12 +58,6 @@ func (l Led) ContinuesTier() bool {
 	return key.Tiered || key.Start == key.End || compacts == key.Compacted && (!compacts || l.Log.CleanedBelow() <= key.End)
 }
 
-// ContinuesTier is Led.ContinuesTier, and false if this broker does not lead.
-func (p *Partition) ContinuesTier() bool {
-	led, ok := p.Led()
-	return ok && led.ContinuesTier()
-}
-
 // ForgetCut says that the tier key accounts for a cut to Led.CutTo. A lower cut that has happened since is kept.
 func (p *Partition) ForgetCut(truncatedTo int64) {
 	l := p.leadership.Load()

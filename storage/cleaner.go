@@ -55,7 +55,6 @@ type CleanerStats struct {
 	BytesWritten    int64
 	RecordsRead     int64
 	RecordsRetained int64
-	KeylessRecords  int64 // dropped because they had no key
 	// UnreadableBatches were left as they are, because their records cannot be read; each clean counts them again.
 	UnreadableBatches int64
 	// MaxBufferUtilization is how full the map of keys became, in percent, in the last clean.
@@ -444,7 +443,6 @@ func (c *cleaner) release(l *Log, work *compaction, err error, now time.Time, to
 	s.Cleanings++
 	s.RecordsRead += r.recordsRead
 	s.RecordsRetained += r.kept
-	s.KeylessRecords += r.keyless
 	s.UnreadableBatches += r.unreadable
 	s.MaxBufferUtilization, s.LastCleanTime = int(100*r.mapUtilization), took
 	e := c.m.opts.Log.Debug() //nolint:zerologlint // sent below, at one level or the other

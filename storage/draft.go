@@ -30,11 +30,6 @@ type offerKey struct {
 	id TopicID
 }
 
-// Draft begins a log in a log directory. Its first batch must not begin below start.
-func (m *Manager) Draft(dir string, tp TopicPartition, id TopicID, start, segmentBytes, segmentMs int64) (*Draft, error) {
-	return m.BeginDraft(dir, DraftOptions{TopicPartition: tp, ID: id, Start: start, SegmentBytes: segmentBytes, SegmentMs: segmentMs})
-}
-
 // DraftOptions describe a draft.
 type DraftOptions struct {
 	TopicPartition
@@ -54,7 +49,7 @@ func (m *Manager) newDraftLog(d *logDir, o DraftOptions) *Log {
 	return l
 }
 
-// BeginDraft is Draft with all options.
+// BeginDraft begins a log in a log directory. Its first batch must not begin below Start.
 func (m *Manager) BeginDraft(dir string, o DraftOptions) (*Draft, error) {
 	if err := m.DirErr(dir); err != nil {
 		return nil, err

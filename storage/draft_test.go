@@ -24,7 +24,7 @@ func openForDrafts(t *testing.T, fsys vfs.FS) *Manager {
 // draftWith begins a log with small segments, and a batch of one record at each offset.
 func draftWith(t *testing.T, m *Manager, tp TopicPartition, offsets ...int64) *Draft {
 	t.Helper()
-	d, err := m.Draft("/d", tp, TopicID{1}, offsets[0], 100, 1<<40)
+	d, err := m.BeginDraft("/d", DraftOptions{TopicPartition: tp, ID: TopicID{1}, Start: offsets[0], SegmentBytes: 100, SegmentMs: 1 << 40})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -74,8 +74,7 @@ type Move struct {
 	leaves    int64                                  // what Copy may leave to Switch
 	limit     int64                                  // how much Switch may copy; grows with each call that was in vain
 	pace      func(ctx context.Context, n int) error // asked before each piece of Copy
-	switched  bool
-	old       string // where the old log's directory went
+	old       string                                 // where the old log's directory went
 
 	size, end atomic.Int64 // what Moves tells
 }
@@ -175,9 +174,6 @@ func (mv *Move) leave() {
 
 // Log is the log that is moved.
 func (mv *Move) Log() *Log { return mv.log }
-
-// Dir is the directory that the log is moved to.
-func (mv *Move) Dir() string { return mv.to.path }
 
 // failed judges an error of the new directory; those of the old one were judged where they happened.
 func (mv *Move) failed(err error) error {

@@ -177,7 +177,6 @@ func (mv *Move) publish() {
 	mv.dismiss()
 	n.nudge(n)
 	mv.old = m.outName(l, deleteDirSuffix, seq)
-	mv.switched = true
 }
 
 // Finish takes the old log's directory away, after Switch. An error has taken a directory offline; the log is in its new

@@ -44,7 +44,7 @@ func New(o Options) *Census {
 	if o.HardMemoryLimit > 0 && (c.limit == 0 || o.HardMemoryLimit < c.limit) {
 		c.limit = o.HardMemoryLimit
 	}
-	c.latest.Store(&Report{Limit: c.limit, HardLimit: o.HardMemoryLimit})
+	c.latest.Store(&Report{Limit: c.limit})
 	announceCall.Handle(o.Calls, rpc.Infallible(c.receive))
 	return c
 }

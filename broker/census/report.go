@@ -65,9 +65,9 @@ func (f Family) Name() string { return family.Pattern(f.Stem) }
 // Report is the result of a count. Sizes are in bytes.
 type Report struct {
 	// Limit is the lower of the two memory limits. Without a limit, nothing is counted.
-	Limit, HardLimit int64
-	Total            int64
-	ByKind           map[Kind]int64
+	Limit  int64
+	Total  int64
+	ByKind map[Kind]int64
 	// Large has the large families, the heaviest first.
 	Large []Family
 }
@@ -149,7 +149,7 @@ func (t *tally) keepFamiliesAbove(weight int64) {
 }
 
 func (t *tally) report(limit, hardLimit int64) *Report {
-	r := &Report{Limit: limit, HardLimit: hardLimit, ByKind: t.byKind}
+	r := &Report{Limit: limit, ByKind: t.byKind}
 	for _, weight := range t.byKind {
 		r.Total += weight
 	}

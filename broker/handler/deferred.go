@@ -17,8 +17,6 @@ type Pipeline interface {
 	Drain()
 	// NextRequest returns a channel that is ready when another request arrives, or nil if one has arrived.
 	NextRequest() <-chan struct{}
-	// Patience is the longest delay of replication that still counts as distance, and not as trouble.
-	Patience() time.Duration
 	// Reserve reports whether there is memory to defer the request in process, which then must be deferred.
 	Reserve() bool
 }

@@ -31,10 +31,9 @@ type Options struct {
 
 // Listener is how the connections of one listener are secured.
 type Listener struct {
-	Name     string
-	Protocol string
-	tls      *TLS
-	sasl     *saslSettings
+	Name string
+	tls  *TLS
+	sasl *saslSettings
 	// clearToo also lets in who skips TLS or SASL.
 	clearToo bool
 	arrivals arrivals
@@ -45,7 +44,7 @@ type Listener struct {
 // NewListener reads what the configuration says of a listener. It is nil, without
 // an error, for one that is not secured.
 func NewListener(v *config.Values, name, protocol string, o Options) (*Listener, error) {
-	l := &Listener{Name: name, Protocol: protocol, clearToo: o.ClearToo}
+	l := &Listener{Name: name, clearToo: o.ClearToo}
 	withTLS, withSASL := protocol == "SSL" || protocol == "SASL_SSL", protocol == "SASL_PLAINTEXT" || protocol == "SASL_SSL"
 	var err error
 	if withTLS {

@@ -18,7 +18,7 @@ func (w *world) listed(states, types []string) int {
 func (w *world) rosters() []Roster { return responseTo[[]Roster](w, w.s.Rosters(w.now, w.ticket())) }
 
 func (w *world) progress() []Progress {
-	return responseTo[[]Progress](w, w.s.Progress(w.now, w.ticket()))
+	return responseTo[[]Progress](w, ProgressOf(func(string, int) bool { return true })(w.s, w.now, w.ticket()))
 }
 
 func TestListGroupsFiltersByStateAndType(t *testing.T) {

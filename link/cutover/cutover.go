@@ -28,7 +28,6 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
-	"github.com/gregor-broker/gregor/replication"
 )
 
 // The calls between brokers.
@@ -47,7 +46,6 @@ const shardTimeout = reconcile.ShardTimeout
 type Options struct {
 	Calls          *rpc.Router
 	Controller     *controller.Controller
-	Partitions     *replication.Manager
 	Groups         *runtime.Runtime[*group.Shard]
 	Transactions   *runtime.Runtime[*txn.Shard]
 	Reconciler     *reconcile.Reconciler

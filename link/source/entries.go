@@ -48,15 +48,6 @@ func (c *conn) acls(ctx context.Context, principal *string) (acls []metadata.ACL
 	return acls, nil
 }
 
-// Users returns the names of the SCRAM users, sorted. It needs DESCRIBE on the cluster.
-func (s *Source) Users(ctx context.Context) (users []string, _ error) {
-	credentials, err := s.Credentials(ctx)
-	for _, id := range credentials {
-		users = append(users, id.User)
-	}
-	return slices.Compact(users), err
-}
-
 // Credentials returns each SCRAM user with each of its mechanisms, sorted by user. It needs DESCRIBE on the cluster.
 func (s *Source) Credentials(ctx context.Context) ([]metadata.ScramID, error) {
 	return askAny(ctx, s, func(ctx context.Context, c *conn) (credentials []metadata.ScramID, rejection error) {

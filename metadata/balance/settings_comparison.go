@@ -185,11 +185,6 @@ func (l *Likeness) MayReplaceInTopic(broker, leaving int32, replicas []int32, to
 	return keepsClients && l.lacks(broker, replicas, commonSettings) == nil && !slices.ContainsFunc(l.lacks(broker, replicas, topicDefaults), matters)
 }
 
-// MayReplace is MayReplaceInTopic for a topic without settings of its own.
-func (l *Likeness) MayReplace(broker, leaving int32, replicas []int32) bool {
-	return l.MayReplaceInTopic(broker, leaving, replicas, nil)
-}
-
 // Mixed says whether the brokers of a partition differ among themselves.
 func (l *Likeness) Mixed(replicas []int32) bool {
 	return !l.uniform && slices.ContainsFunc(replicas, func(id int32) bool { return !l.Suits(id, replicas) })

@@ -278,7 +278,7 @@ func (c *Controller) tendBrokers(img *metadata.Image) (*metadata.Image, error) {
 				changed = nil // elections that wait are looked at as a whole
 			}
 			seen := img.Seen()
-			next, err := c.commitAll(img, metadata.SweepOn(img, c.envFor(img, changed), changed...))
+			next, err := c.commitAll(img, metadata.Sweep(img, c.envFor(img, changed), changed...))
 			if err != nil {
 				return img, err
 			}

@@ -16,9 +16,8 @@ import (
 // Legacy is the metadata of another cluster, as far as this controller had it there, with the writes that make a store that
 // cluster.
 type Legacy struct {
-	ClusterID string
-	Claim     metadata.Claim
-	Ops       []metadata.Op
+	Claim metadata.Claim
+	Ops   []metadata.Op
 }
 
 // Inherit imports a cluster into an empty store. Several controllers have that cluster's metadata, each up to a different

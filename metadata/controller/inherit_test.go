@@ -27,7 +27,7 @@ func legacyOf(t *testing.T, node, epoch int32, end int) *Legacy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Legacy{ClusterID: h.ClusterID, Ops: ops, Claim: metadata.Claim{Node: node, Epoch: epoch, End: int64(end), Voters: []int32{1, 2, 3}}}
+	return &Legacy{Ops: ops, Claim: metadata.Claim{Node: node, Epoch: epoch, End: int64(end), Voters: []int32{1, 2, 3}}}
 }
 
 func inheritedImage(t *testing.T, store metadata.Store) *metadata.Image {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/etcd"
 )
 
 func openWithQuota(t *testing.T, dir string, quota int64) *Store {
@@ -36,7 +37,7 @@ func put(t *testing.T, s *Store, key string, size int) error {
 // database. Without that the first 40 of these writes would.
 func TestHistoryTakesNoQuota(t *testing.T) {
 	testutil.OnlyInFull(t, "it writes 150 MB to etcd")
-	s := openWithQuota(t, t.TempDir()+"/"+DirName, 40<<20)
+	s := openWithQuota(t, t.TempDir()+"/"+etcd.DirName, 40<<20)
 	for i := range 300 {
 		if err := put(t, s, "a", 500<<10); err != nil {
 			t.Fatalf("write %d: %v, %+v", i, err, s.Space())
@@ -56,7 +57,7 @@ func TestHistoryTakesNoQuota(t *testing.T) {
 // TestFull: a full database says so. It takes changes again after a restart with a
 // larger quota, and after something was deleted.
 func TestFull(t *testing.T) {
-	dir := t.TempDir() + "/" + DirName
+	dir := t.TempDir() + "/" + etcd.DirName
 	fill := func(s *Store, from string) int {
 		t.Helper()
 		for i := range 200 {

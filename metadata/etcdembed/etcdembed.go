@@ -53,9 +53,6 @@ const clusterToken = "gregor"
 // unusedAddress is that of a server without a listener. etcd takes no member without an address.
 const unusedAddress = "localhost:1"
 
-// DirName is the directory of the metadata within a log directory.
-const DirName = etcd.DirName
-
 // Options says where and how the server runs.
 type Options etcd.ServerOptions
 

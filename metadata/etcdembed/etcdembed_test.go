@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/storetest"
 )
 
@@ -43,7 +44,7 @@ func open(t testing.TB, dir string) *Store {
 
 func TestContract(t *testing.T) {
 	storetest.Run(t, func(t *testing.T) storetest.Subject {
-		dir := t.TempDir() + "/" + DirName
+		dir := t.TempDir() + "/" + etcd.DirName
 		s := open(t, dir)
 		return storetest.Subject{
 			Store: s,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/etcd"
 )
 
 // openMembers starts the members of a cluster in this process.
@@ -34,7 +35,7 @@ func openMembers(t *testing.T, n int, tick, election time.Duration) []*Store {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			s, err := Open(ctx, Options{
-				Dir: t.TempDir() + "/" + DirName, Name: fmt.Sprint(i + 1), Members: members, PeerListener: listeners[i],
+				Dir: t.TempDir() + "/" + etcd.DirName, Name: fmt.Sprint(i + 1), Members: members, PeerListener: listeners[i],
 				Tick: tick, Election: election, Log: zerolog.Nop(),
 			})
 			if err != nil {

@@ -45,7 +45,7 @@ func TestALeaderWithAGapAtTheEndOfTheBucketKeepsItsRecords(t *testing.T) {
 			l.replicaHas(epochs)
 			l.bucketEndsAt(10, 3)
 			l.elect(1)
-			if end := l.log().LogEndOffset(); (end == 14) != continues || !l.p.ContinuesTier() {
+			if end := l.log().LogEndOffset(); (end == 14) != continues || !l.continuesTier() {
 				t.Errorf("%s: the new leader's log ends at %d", epochs, end)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -250,8 +251,8 @@ func (l *copyLab) copied() (batches []protocol.Batch, footers []*object.Footer) 
 		return nil, nil
 	}
 	var bytes int64
-	for e, err := range object.Walk(ctx, object.FootersIn(l.memory, l.folder()), head, object.Above(key.Start)) {
-		l.must(err)
+	for e, err := range (object.Chain{Store: l.memory, Folder: l.folder(), Key: &key}).Walk(ctx, object.Above(key.Start)) {
+		l.must(errors.Join(err, e.Lost))
 		f, err := object.ReadFooter(ctx, l.memory, l.folder(), e.Ref)
 		l.must(err)
 		footers, bytes = append(footers, f), bytes+e.Bytes
@@ -288,4 +289,9 @@ func (l *copyLab) expect(start, end, localStart int64) {
 	if start != end {
 		l.t.Fatalf("the bucket's batches end at %d, and the key at %d", start, end)
 	}
+}
+
+func (l *copyLab) continuesTier() bool {
+	led, ok := l.p.Led()
+	return ok && led.ContinuesTier()
 }

@@ -124,7 +124,7 @@ func TestNoDeletedKeyComesBack(t *testing.T) {
 				l.keepCleaning()
 				c.passes(l)
 				l.keepCleaning()
-				if passed := l.log().CleanedBelow() > before.End; passed != c.newSeries || l.p.ContinuesTier() == c.newSeries {
+				if passed := l.log().CleanedBelow() > before.End; passed != c.newSeries || l.continuesTier() == c.newSeries {
 					t.Errorf("the log is cleaned below %d, and the bucket ends at %d", l.log().CleanedBelow(), before.End)
 				}
 
@@ -222,7 +222,7 @@ func TestABackupIsMadeAgain(t *testing.T) {
 			before := l.key()
 			cause(l)
 			l.wait(5 * time.Second)
-			if l.expect(0, l.log().LogEndOffset(), 0); l.key().Series == before.Series || !l.p.ContinuesTier() {
+			if l.expect(0, l.log().LogEndOffset(), 0); l.key().Series == before.Series || !l.continuesTier() {
 				t.Errorf("%s: key %+v", name, l.key())
 			}
 		})

@@ -42,7 +42,7 @@ type Fault struct {
 	Short int
 	Until <-chan struct{}
 	// LosesWrites makes a failed Sync of a Mem's file behave as on Linux: reads still see what was written since the last Sync,
-	// but no later Sync makes that durable. See DropCache.
+	// but no later Sync makes that durable. See DropCacheFrom.
 	LosesWrites bool
 }
 

@@ -29,7 +29,7 @@ func TestFailedSyncLosesWritesAsOnLinux(t *testing.T) {
 	expect("after a power cut", mem.CrashClone(1), "a\x00c")
 	expect("after a kill and a power cut", mem.KillClone().CrashClone(1), "a\x00c")
 	_, err = f.WriteAt([]byte("d"), 3)
-	if err = errors.Join(err, DropCache(f)); err != nil {
+	if err = errors.Join(err, DropCacheFrom(f, 0)); err != nil {
 		t.Fatal(err)
 	}
 	expect("without the cache", mem, "a\x00cd")

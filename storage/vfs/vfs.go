@@ -100,19 +100,13 @@ func MakeLogDir(fsys FS, name string) error {
 	return fsys.MkdirAll(name)
 }
 
-// DropCache makes later reads of a file return what the disk holds, or what is still going to be written to it. After a failed
-// fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process, and the next fsync succeeds
-// without writing them. DropCache does nothing on other operating systems. A File that wraps another File must pass the call on, in
-// a method named DropCacheFrom or DropCache.
-func DropCache(f File) error { return DropCacheFrom(f, 0) }
-
-// DropCacheFrom is DropCache for the bytes from a position on. It may drop more, and drops all of a File that has no method of this name.
+// DropCacheFrom makes later reads of a file, from a position on, return what the disk holds, or what is still going to be written to
+// it. It may drop more. After a failed fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process,
+// and the next fsync succeeds without writing them. DropCacheFrom does nothing on other operating systems. A File that wraps another
+// File must pass the call on, in a method of this name.
 func DropCacheFrom(f File, pos int64) error {
 	if cached, ok := f.(interface{ DropCacheFrom(pos int64) error }); ok {
 		return cached.DropCacheFrom(pos)
-	}
-	if cached, ok := f.(interface{ DropCache() error }); ok {
-		return cached.DropCache()
 	}
 	return nil
 }

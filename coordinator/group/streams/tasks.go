@@ -35,9 +35,6 @@ func (a Assignment) Equal(b Assignment) bool {
 	return a.Active.Equal(b.Active) && a.Standby.Equal(b.Standby) && a.Warmup.Equal(b.Warmup)
 }
 
-// Empty says whether there is no task at all.
-func (a Assignment) Empty() bool { return len(a.Active)+len(a.Standby)+len(a.Warmup) == 0 }
-
 // Equal says whether both name the same tasks.
 func (t Tasks) Equal(o Tasks) bool { return maps.EqualFunc(t, o, slices.Equal[[]int32]) }
 

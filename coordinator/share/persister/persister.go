@@ -85,11 +85,6 @@ func (p *Persister) withSummary(ctx context.Context, k share.Key, request func(*
 	}
 }
 
-// Initialize makes the state of a share partition under the caller's epoch; see share.Shard.
-func (p *Persister) Initialize(ctx context.Context, k share.Key, stateEpoch int32, start int64) error {
-	return p.initialize(ctx, k, stateEpoch, start, kmsg.Tags{})
-}
-
 func (p *Persister) initialize(ctx context.Context, k share.Key, stateEpoch int32, start int64, tags kmsg.Tags) error {
 	_, err := p.do(ctx, k, p.changes(InitializeHandler(k, stateEpoch, start, tags)), func(ctx context.Context, leader int32) (any, error) {
 		return p.initializeThere(ctx, leader, k, stateEpoch, start, tags)

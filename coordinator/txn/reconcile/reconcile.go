@@ -56,9 +56,8 @@ var (
 
 // Options are the parts of the broker that a Reconciler works on.
 type Options struct {
-	NodeID int32
-	Calls  *rpc.Router
-	Image  func() *metadata.Image
+	Calls *rpc.Router
+	Image func() *metadata.Image
 	// Await returns once the metadata meets a condition.
 	Await        func(context.Context, func(*metadata.Image) bool) error
 	Partitions   *replication.Manager

@@ -81,7 +81,7 @@ func TestFailoverWithMisplacedGroups(t *testing.T) {
 			f.commit(f.here, g, "orders", 2)
 		}
 		var measured []string
-		metrics.AskShards(f.here.Groups, (*group.Shard).Progress, func(of []group.Progress) {
+		metrics.AskShards(f.here.Groups, group.ProgressOf(func(string, int) bool { return true }), func(of []group.Progress) {
 			for _, p := range of {
 				measured = append(measured, p.Group)
 			}

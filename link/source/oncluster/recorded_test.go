@@ -110,7 +110,7 @@ func survey(ctx context.Context, s *source.Source, ids []metadata.ID) (lines []s
 	say("configs: %v; orders %v %v %v %v; gone %v", err, c.Err, c.Values["retention.ms"], c.Values["segment.bytes"], c.Values["cleanup.policy"], configs["gone"].Err)
 	acls, err := s.ACLs(ctx)
 	say("ACLs: %v, %v", acls, err)
-	users, err := s.Users(ctx)
+	users, err := userNames(ctx, s)
 	say("users: %v, %v", users, err)
 	quotas, err := s.Quotas(ctx)
 	say("quotas: %s, %v", must(json.Marshal(quotas)), err)

@@ -1,6 +1,7 @@
 package oncluster
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -162,7 +163,7 @@ func TestRights(t *testing.T) {
 	if acls := must(all.ACLs(ctx)); len(acls) != 2 || acls[0] != wantACL {
 		t.Errorf("ACLs %v", acls)
 	}
-	if users := must(all.Users(ctx)); !slices.Equal(users, []string{"admin", "reader"}) {
+	if users := must(userNames(ctx, all)); !slices.Equal(users, []string{"admin", "reader"}) {
 		t.Errorf("users %v", users)
 	}
 	wantQuotas := []metadata.QuotaAlteration{{Entity: []metadata.QuotaPart{{Type: "user"}}, Ops: []metadata.QuotaOp{{Key: "producer_byte_rate", Value: 1e9}}}}
@@ -186,7 +187,7 @@ func TestRights(t *testing.T) {
 		t.Error("only the reader lacks the right to describe groups")
 	}
 	_, noACLs := s.ACLs(ctx)
-	_, noUsers := s.Users(ctx)
+	_, noUsers := s.Credentials(ctx)
 	_, noQuotas := s.Quotas(ctx)
 	for _, err := range []error{noACLs, noUsers, noQuotas} {
 		if !errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -228,4 +229,12 @@ func TestFetchesOutlastTheLogin(t *testing.T) {
 			t.Fatal(err, resp.Err)
 		}
 	}
+}
+
+func userNames(ctx context.Context, s *source.Source) (names []string, _ error) {
+	credentials, err := s.Credentials(ctx)
+	for _, id := range credentials {
+		names = append(names, id.User)
+	}
+	return slices.Compact(names), err
 }

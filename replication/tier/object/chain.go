@@ -23,7 +23,7 @@ func IsLost(err error) bool {
 
 // Chain is the objects of one tier key. It keeps no state, so a caller makes one for each use.
 //
-// A caller with a cache of footers sets Footers and Rebuilt. Footers serves the footers that are intact, as it does for Walk. Rebuilt
+// A caller with a cache of footers sets Footers and Rebuilt. Footers serves the footers that are intact. Rebuilt
 // keeps the result of rebuild under the name of the lost object, and runs one rebuild for all who wait. That result also serves later
 // keys of the partition. Keep it for a minute or so and no longer, because an operator may put objects back. Cache no errors.
 type Chain struct {

@@ -131,8 +131,10 @@ func TestAnyOffsetIsThreeFootersAway(t *testing.T) {
 	if len(last.Groups) != 2 || len(last.Objects) != 5 {
 		t.Fatalf("%d groups, %d objects", len(last.Groups), len(last.Objects))
 	}
+	key := &metadata.Tier{Object: last.Self().InKey(), Start: logStart, End: last.End, OldestEnd: logStart + 2}
+	chain := Chain{Store: store, Folder: folder, Key: key}
 	next := int64(logStart)
-	for e, err := range Walk(t.Context(), FootersIn(store, folder), last.Self().Ref, Above(logStart)) {
+	for e, err := range chain.Walk(t.Context(), Above(logStart)) {
 		if err != nil || e.Start != next {
 			t.Fatalf("after %d: %+v, %v", next, e, err)
 		}
@@ -143,7 +145,7 @@ func TestAnyOffsetIsThreeFootersAway(t *testing.T) {
 	}
 	for _, offset := range []int64{logStart, 2*GroupSize + 19, 2*GroupSize + 20, 2*objects - 1} {
 		before := store.Count(remote.OpGet)
-		for e, err := range Walk(t.Context(), FootersIn(store, folder), last.Self().Ref, Above(offset)) {
+		for e, err := range chain.Walk(t.Context(), Above(offset)) {
 			if gets := store.Count(remote.OpGet) - before; err != nil || e.Start != offset&^1 || gets > 2 {
 				t.Errorf("offset %d: %+v after %d requests: %v", offset, e, gets, err)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
-	"iter"
 )
 
 // Getter is the part of remote.Store that reading needs.
@@ -79,43 +78,7 @@ func FootersIn(store Getter, folder string) Footers {
 	return func(ctx context.Context, ref Ref) (*Footer, error) { return ReadFooter(ctx, store, folder, ref) }
 }
 
-// Walk yields the objects up to head that want accepts, the oldest first. An error is the last item, and a lost footer is an
-// error. Chain.Walk survives lost footers.
-//
-// want is also asked about each group, and a group that it rejects is not loaded. So want must accept a group if it accepts one of
-// its objects, as the tests "Name.End > offset", "MaxTimestamp >= time" and "LastEpoch > epoch" do. It must also reject what ends at
-// or below the key's Start, because such objects may have been deleted.
-func Walk(ctx context.Context, footers Footers, head Ref, want func(Entry) bool) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		each := func(ref Ref, objects func(*Footer) bool) bool {
-			f, err := footers(ctx, ref)
-			if err != nil {
-				yield(Entry{}, err)
-				return false
-			}
-			return objects(f)
-		}
-		var start int64 // of the group that is walked
-		objects := func(f *Footer) bool {
-			for _, e := range endingAbove(f.Objects, start) {
-				if want(e) && !yield(e, nil) {
-					return false
-				}
-			}
-			return true
-		}
-		each(head, func(f *Footer) bool {
-			for _, group := range f.Groups {
-				if start = group.Start; want(group) && !each(group.Ref, objects) {
-					return false
-				}
-			}
-			return objects(f)
-		})
-	}
-}
-
-// Above returns the test for Walk that accepts the objects that end above an offset.
+// Above returns the test for [Chain.Walk] that accepts the objects that end above an offset.
 func Above(offset int64) func(Entry) bool {
 	return func(e Entry) bool { return e.Name.End > offset }
 }

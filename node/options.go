@@ -211,7 +211,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Settings:              ownSettings(v),
 		UncleanLeaderElection: topic.UncleanElection,
 		FoldedNames:           n.logs.FoldsNames(),
-		ReusesSchemaIDs:       o.Faults != nil || v.Bool("testing.enable"),
+		ReusesSchemaIDs:       o.isTestBroker(),
 		UndoneByUsersDir:      n.undoneByUsersDir(v),
 		Rules:                 dynamic.Rules(v),
 		Features:              features(),
@@ -245,3 +245,6 @@ func served() (out []metadata.FeatureRange) {
 	}
 	return out
 }
+
+// isTestBroker is true for the brokers of brokertest and gregor dev, and with testing.enable.
+func (o *Options) isTestBroker() bool { return o.Faults != nil || o.Config.Bool("testing.enable") }

@@ -93,12 +93,12 @@ func (c *offsetCommitCall) start(b *Broker, r *Request, req *kmsg.OffsetCommitRe
 	if c.ctx, c.cancel = b.commitTimeout(r.Ctx); c.rejection != nil {
 		return
 	}
-	var conn *group.Connection
+	var from group.Sender
 	if req.MemberID != "" {
-		conn = b.groupConnection(r, req.Group)
+		from.Conn = b.groupConnection(r, req.Group)
 	}
 	commit := func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.Over(conn, func() runtime.Result { return s.OffsetCommit(now, t, req) })
+		return s.OffsetCommit(now, t, req, from)
 	}
 	c.started = runtime.Start(c.ctx, b.Groups, b.groupPartition(img, req.Group), runtime.About(req.Group, commit))
 }

@@ -16,12 +16,10 @@ import (
 // that it belongs to is over.
 func joinGroup(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.JoinGroupRequest)
-	client, conn, sees := groupClient(r), b.groupConnection(r, req.Group), r.seesTopics()
+	from := group.Sender{Client: groupClient(r), Conn: b.groupConnection(r, req.Group), Sees: r.seesTopics()}
 	r.Pause()
 	resp, err := awaitGroup[*kmsg.JoinGroupResponse](r.Draining, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.Over(conn, func() runtime.Result {
-			return s.SeenBy(sees, func() runtime.Result { return s.JoinGroup(now, t, req, client) })
-		})
+		return s.JoinGroup(now, t, req, from)
 	})
 	r.Resume()
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 // group alive and tells it to join again. v3 adds static members (KIP-345).
 func heartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.HeartbeatRequest)
-	conn := b.groupConnection(r, req.Group)
+	from := group.Sender{Conn: b.groupConnection(r, req.Group)}
 	resp, err := callGroup[*kmsg.HeartbeatResponse](r.Ctx, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.Over(conn, func() runtime.Result { return s.Heartbeat(now, t, req) })
+		return s.Heartbeat(now, t, req, from)
 	})
 	if err != nil {
 		resp = req.ResponseKind().(*kmsg.HeartbeatResponse)

@@ -21,10 +21,10 @@ func syncGroup(b *Broker, r *Request) (kmsg.Response, error) {
 		resp.ErrorCode, resp.MemberAssignment = kerr.InconsistentGroupProtocol.Code, []byte{}
 		return resp, nil
 	}
-	conn := b.groupConnection(r, req.Group)
+	from := group.Sender{Conn: b.groupConnection(r, req.Group)}
 	r.Pause()
 	resp, err := awaitGroup[*kmsg.SyncGroupResponse](r.Draining, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.Over(conn, func() runtime.Result { return s.SyncGroup(now, t, req) })
+		return s.SyncGroup(now, t, req, from)
 	})
 	r.Resume()
 	if err != nil {

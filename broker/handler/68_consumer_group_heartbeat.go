@@ -23,11 +23,9 @@ func consumerGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return resp, nil
 	}
-	client, conn, sees := groupClient(r), b.groupConnection(r, req.Group), r.seesTopics()
+	from := group.Sender{Client: groupClient(r), Conn: b.groupConnection(r, req.Group), Sees: r.seesTopics()}
 	resp, err := callGroup[*kmsg.ConsumerGroupHeartbeatResponse](r.Ctx, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-		return s.Over(conn, func() runtime.Result {
-			return s.SeenBy(sees, func() runtime.Result { return s.ConsumerGroupHeartbeat(now, t, req, client) })
-		})
+		return s.ConsumerGroupHeartbeat(now, t, req, from)
 	})
 	if err != nil {
 		resp = req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)

@@ -24,10 +24,10 @@ func shareGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 	if resp.ErrorCode = shareDisabled(b); resp.ErrorCode != 0 {
 		return resp, nil
 	}
-	client, conn := groupClient(r), b.groupConnection(r, req.GroupID)
+	from := group.Sender{Client: groupClient(r), Conn: b.groupConnection(r, req.GroupID)}
 	beat := func(req *kmsg.ShareGroupHeartbeatRequest) (*group.ShareHeartbeat, error) {
 		return callGroup[*group.ShareHeartbeat](r.Ctx, b, req.GroupID, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.Over(conn, func() runtime.Result { return s.ShareGroupHeartbeat(now, t, req, client) })
+			return s.ShareGroupHeartbeat(now, t, req, from)
 		})
 	}
 	response, err := beat(req)

@@ -31,10 +31,10 @@ func streamsGroupHeartbeat(b *Broker, r *Request) (kmsg.Response, error) {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return resp, nil
 	}
-	client, conn := groupClient(r), b.groupConnection(r, req.Group)
+	from := group.Sender{Client: groupClient(r), Conn: b.groupConnection(r, req.Group)}
 	beat := func(req *kmsg.StreamsGroupHeartbeatRequest) (*group.StreamsHeartbeat, error) {
 		return callGroup[*group.StreamsHeartbeat](r.Ctx, b, req.Group, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.Over(conn, func() runtime.Result { return s.StreamsGroupHeartbeat(now, t, req, client) })
+			return s.StreamsGroupHeartbeat(now, t, req, from)
 		})
 	}
 	response, err := beat(req)

@@ -45,10 +45,8 @@ func (b *Broker) groupConnection(r *Request, groupID string) *group.Connection {
 }
 
 func (b *Broker) newMemberConnection(info *ConnInfo) *memberConnection {
-	// Tests have a fast network, and may rely on fast rebalances.
-	isTestBroker := b.Faults != nil
 	c := &memberConnection{groups: map[string]bool{}}
-	c.unwatched = group.Connection{Principal: info.Principal, NeedsConfiguredInterval: info.Traits.needsConfiguredInterval && !isTestBroker}
+	c.unwatched = group.Connection{Principal: info.Principal, NeedsConfiguredInterval: info.Traits.needsConfiguredInterval && !b.FastNetwork}
 	c.watched = c.unwatched
 	c.watched.Watched, c.watched.ClosedByPeer = true, info.ClosedByPeer
 	info.OnClose(func() {

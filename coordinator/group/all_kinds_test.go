@@ -21,11 +21,11 @@ func (w *world) bareHeartbeat(kind, group, member string, epoch int32) (code int
 	case "consumer":
 		req := consumerJoin(member)
 		req.Group, req.MemberEpoch = group, epoch
-		r := responseTo[*kmsg.ConsumerGroupHeartbeatResponse](w, w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Client{}))
+		r := responseTo[*kmsg.ConsumerGroupHeartbeatResponse](w, w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Sender{}))
 		return r.ErrorCode, orNone(r.ErrorMessage)
 	case "share":
 		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}
-		r := responseTo[*ShareHeartbeat](w, w.s.ShareGroupHeartbeat(w.now, w.ticket(), req, Client{}))
+		r := responseTo[*ShareHeartbeat](w, w.s.ShareGroupHeartbeat(w.now, w.ticket(), req, Sender{}))
 		return r.ErrorCode, orNone(r.ErrorMessage)
 	}
 	req := streamsUpdate(member, epoch)
@@ -33,7 +33,7 @@ func (w *world) bareHeartbeat(kind, group, member string, epoch int32) (code int
 		req = streamsJoin(member)
 	}
 	req.Group = group
-	r := responseTo[*StreamsHeartbeat](w, w.s.StreamsGroupHeartbeat(w.now, w.ticket(), req, Client{}))
+	r := responseTo[*StreamsHeartbeat](w, w.s.StreamsGroupHeartbeat(w.now, w.ticket(), req, Sender{}))
 	return r.ErrorCode, orNone(r.ErrorMessage)
 }
 

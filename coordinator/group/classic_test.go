@@ -44,9 +44,9 @@ func TestInvalidJoinStartsNoRebalance(t *testing.T) {
 
 func TestClassicRequestsNeedAGroupAMemberAndTheGeneration(t *testing.T) {
 	w, a, _ := stable(t)
-	synced := responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), &kmsg.SyncGroupRequest{}))
+	synced := responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), &kmsg.SyncGroupRequest{}, Sender{}))
 	wantCode(t, "SyncGroup without a group", synced.ErrorCode, kerr.InvalidGroupID)
-	alive := responseTo[*kmsg.HeartbeatResponse](w, w.s.Heartbeat(w.now, w.ticket(), &kmsg.HeartbeatRequest{}))
+	alive := responseTo[*kmsg.HeartbeatResponse](w, w.s.Heartbeat(w.now, w.ticket(), &kmsg.HeartbeatRequest{}, Sender{}))
 	wantCode(t, "Heartbeat without a group", alive.ErrorCode, kerr.InvalidGroupID)
 	left := responseTo[*kmsg.LeaveGroupResponse](w, w.s.LeaveGroup(w.now, w.ticket(), &kmsg.LeaveGroupRequest{}))
 	wantCode(t, "LeaveGroup without a group", left.ErrorCode, kerr.InvalidGroupID)

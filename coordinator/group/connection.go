@@ -20,11 +20,13 @@ type Connection struct {
 	ClosedByPeer func() bool
 }
 
-// Over handles a request that has arrived over a connection. conn may be nil.
-func (s *Shard) Over(conn *Connection, handle func() runtime.Result) runtime.Result {
-	s.conn = conn
-	defer func() { s.conn = nil }()
-	return handle()
+// Sender is where a member's request comes from.
+type Sender struct {
+	Client Client
+	// Conn is nil if the request has no connection.
+	Conn *Connection
+	// Sees is nil if the client may see all topics. Otherwise the patterns that the request resolves match only these topics.
+	Sees func(topic string) bool
 }
 
 // moment orders joins, disconnections and returns, which may have the same time. 0 is before all of them.
@@ -67,18 +69,19 @@ func (s *Shard) hear(st *step, group, memberID string) {
 	if !found {
 		return
 	}
-	isWatched := s.conn != nil && s.conn.Watched
+	conn := st.sender.Conn
+	isWatched := conn != nil && conn.Watched
 	if isWatched {
 		m.heardAt = st.now
 	}
-	if slices.Contains(m.conns, s.conn) {
+	if slices.Contains(m.conns, conn) {
 		return
 	}
 	if m.isDisconnected() {
 		m.closed, m.returned = 0, s.nextMoment()
 	}
 	if isWatched {
-		m.conns, m.principal = append(slices.Clip(m.conns), s.conn), s.conn.Principal
+		m.conns, m.principal = append(slices.Clip(m.conns), conn), conn.Principal
 	} else {
 		m.conns = nil // the end of the others would prove nothing
 	}

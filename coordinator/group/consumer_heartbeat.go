@@ -18,10 +18,10 @@ import (
 // v1; KIP-848). A member joins with epoch 0, stays alive by sending its epoch, and
 // reports the partitions it still owns while it has partitions to revoke. It leaves
 // with epoch -1, or -2 if it is a static member that will rejoin.
-func (s *Shard) ConsumerGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.ConsumerGroupHeartbeatRequest, c Client) runtime.Result {
+func (s *Shard) ConsumerGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.ConsumerGroupHeartbeatRequest, from Sender) runtime.Result {
 	return s.wholly(req.Group, func() runtime.Result {
-		st := &step{now: now}
-		resp, err := s.consumerHeartbeat(st, req, c)
+		st := &step{now: now, sender: from}
+		resp, err := s.consumerHeartbeat(st, req, from.Client)
 		if err != nil {
 			resp = kmsg.NewPtrConsumerGroupHeartbeatResponse()
 			resp.ErrorCode = code(err)
@@ -63,7 +63,7 @@ func (s *Shard) consumerHeartbeat(st *step, req *kmsg.ConsumerGroupHeartbeatRequ
 
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &after.id, after.epoch
-	resp.HeartbeatIntervalMillis = int32(s.cfg.consumerHeartbeat(st.now, g, s.conn, s.groupConfig(g.id)).Milliseconds())
+	resp.HeartbeatIntervalMillis = int32(s.cfg.consumerHeartbeat(st.now, g, st.sender.Conn, s.groupConfig(g.id)).Milliseconds())
 	full := req.MemberEpoch == 0 ||
 		(req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && saidOwned)
 	changed := !equal(before.assigned, after.assigned)
@@ -220,7 +220,7 @@ func (s *Shard) admitStatic(st *step, g *consumerGroup, req *kmsg.ConsumerGroupH
 	}
 	holder := g.members[id]
 	if holder.classic == nil && holder.epoch != epochLeaveStatic {
-		if !s.mayTakeInstanceID(g.id, &holder.presence) {
+		if !s.mayTakeInstanceID(st.sender.Conn, g.id, &holder.presence) {
 			return nil, reject(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", req.MemberID, instance, id)
 		}
 		s.report(st, MemberCrashed, g.id, id, holder.client, reasonStaticRestarted)
@@ -356,7 +356,7 @@ func samePtr(a, b *string) bool {
 // resolveRegex writes which topics a pattern matches now, internal ones too, as
 // Kafka's broker does.
 func (s *Shard) resolveRegex(st *step, g *consumerGroup, expression string, img *metadata.Image) (changed bool) {
-	topics, err := s.matching(img, expression)
+	topics, err := s.matching(img, expression, st.sender.Sees)
 	if err != nil {
 		return false // it was compiled before: it came out of the log of another version
 	}
@@ -374,11 +374,11 @@ const maxMatched = 64
 // matching returns the topics that a pattern matches and the client may see, in order.
 // Applications that start have the same patterns, often in many groups: what they match is
 // looked up once for each state of the metadata.
-func (s *Shard) matching(img *metadata.Image, expression string) ([]string, error) {
+func (s *Shard) matching(img *metadata.Image, expression string, sees func(topic string) bool) ([]string, error) {
 	if s.matched == nil || s.matchedAt != img.Revision || len(s.matched) >= maxMatched {
 		s.matchedAt, s.matched = img.Revision, make(map[string][]string)
 	}
-	if topics, known := s.matched[expression]; known && s.sees == nil {
+	if topics, known := s.matched[expression]; known && sees == nil {
 		return topics, nil
 	}
 	re, err := compileRegex(expression)
@@ -387,12 +387,12 @@ func (s *Shard) matching(img *metadata.Image, expression string) ([]string, erro
 	}
 	var topics []string
 	for _, t := range img.Topics() {
-		if re.MatchString(t.Name) && (s.sees == nil || s.sees(t.Name)) {
+		if re.MatchString(t.Name) && (sees == nil || sees(t.Name)) {
 			topics = append(topics, t.Name)
 		}
 	}
 	slices.Sort(topics)
-	if s.sees == nil {
+	if sees == nil {
 		s.matched[expression] = topics
 	}
 	return topics, nil

@@ -80,7 +80,7 @@ func (w *world) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGrou
 	w.t.Helper()
 	req.Version, req.Group = 1, "g"
 	t := w.ticket()
-	w.apply(w.s.ConsumerGroupHeartbeat(w.now, t, req, Client{"client", "/host"}))
+	w.apply(w.s.ConsumerGroupHeartbeat(w.now, t, req, Sender{Client: Client{"client", "/host"}}))
 	if _, refused := w.replies[t].(error); refused {
 		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code // as the handler says it
@@ -302,9 +302,7 @@ func TestPatternMatchesWhatAClientSees(t *testing.T) {
 		if sees != "" {
 			only, want = func(topic string) bool { return topic == sees }, []string{sees}
 		}
-		w.apply(w.s.SeenBy(only, func() runtime.Result {
-			return w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Client{"client", "/host"})
-		}))
+		w.apply(w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Sender{Client: Client{"client", "/host"}, Sees: only}))
 		if got := w.s.consumer(req.Group).regexes[pattern].topics; !slices.Equal(got, want) {
 			t.Errorf("who sees %q subscribes to %v", sees, got)
 		}
@@ -314,7 +312,7 @@ func TestPatternMatchesWhatAClientSees(t *testing.T) {
 func TestFewPatternsAreRemembered(t *testing.T) {
 	s, img := newWorld(t).s, testTopics(t, 1, map[string]int{"a": 1})
 	for i := range 3 * maxMatched {
-		topics, err := s.matching(img, fmt.Sprint("a|reply-", i))
+		topics, err := s.matching(img, fmt.Sprint("a|reply-", i), nil)
 		if err != nil || len(topics) != 1 || len(s.matched) > maxMatched {
 			t.Fatalf("%v, %v; %d patterns are remembered", topics, err, len(s.matched))
 		}
@@ -537,7 +535,7 @@ func TestLateOwnerCannotCommit(t *testing.T) {
 	}
 	for c, want := range map[*client]error{late: kerr.StaleMemberEpoch, other: nil} {
 		ticket := w.ticket()
-		w.apply(w.s.OffsetCommit(w.now, ticket, commitRequest(c.id, c.epoch, other.owned[testID("t")][0], 1)))
+		w.apply(w.s.OffsetCommit(w.now, ticket, commitRequest(c.id, c.epoch, other.owned[testID("t")][0], 1), Sender{}))
 		if code := w.replies[ticket].(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; !errors.Is(kerr.ErrorForCode(code), want) {
 			t.Errorf("the commit of %s: %v", c.id, kerr.ErrorForCode(code))
 		}

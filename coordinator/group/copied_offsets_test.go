@@ -40,7 +40,7 @@ func TestCutoverMovesCopiedOffsetsIntoTheirLogs(t *testing.T) {
 	w, trial := linkedWorld(t), commitRequest("", -1, 0, 500)
 	w.copyOffsets("g", Copied{Topic: "t", Offset: 500}, Copied{Topic: "t", Partition: 1, Offset: 5}, Copied{Topic: "u", Offset: 500})
 	trial.Group = metadata.TrialPrefix + "g"
-	w.apply(w.s.OffsetCommit(w.now, w.ticket(), trial))
+	w.apply(w.s.OffsetCommit(w.now, w.ticket(), trial, Sender{}))
 	lowered := responseTo[int](w, w.s.SettleOffsetsWithin(w.now, w.ticket(), map[string][]int64{"t": {10, 10}}, map[string][]int64{"t": {100, 100}}))
 	wantEqual(t, "lowered offsets", lowered, 1)
 	wantPrinted(t, "the copied group", w.s.committed("g"), "map[t:map[0:100 1:10] u:map[0:500]]")

@@ -228,8 +228,8 @@ func longestConnected(g anyGroup) (since moment, found bool) {
 }
 
 // mayTakeInstanceID says whether the sender of the request may replace a static member that has not left.
-func (s *Shard) mayTakeInstanceID(group string, holder *presence) bool {
-	if s.conn == nil || s.conn.Principal != holder.principal || s.disconnectTimeout(group) < 0 {
+func (s *Shard) mayTakeInstanceID(conn *Connection, group string, holder *presence) bool {
+	if conn == nil || conn.Principal != holder.principal || s.disconnectTimeout(group) < 0 {
 		return false
 	}
 	return holder.isDisconnected() || holder.hasUnreadClose()

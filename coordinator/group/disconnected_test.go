@@ -69,10 +69,12 @@ func (w *crashes) start(name string, changes ...func(*process)) {
 
 func static(instance string) func(*process) { return func(p *process) { p.instance = &instance } }
 
+func (p *process) sender() Sender { return Sender{Client: p.client, Conn: p.conn} }
+
 // call returns nil if the request waits, or is refused.
-func (w *crashes) call(p *process, handle func(runtime.Ticket) runtime.Result) any {
+func (w *crashes) call(handle func(runtime.Ticket) runtime.Result) any {
 	t := w.ticket()
-	w.apply(w.s.Over(p.conn, func() runtime.Result { return handle(t) }))
+	w.apply(handle(t))
 	response := w.replies[t]
 	w.advance(0)
 	if _, refused := response.(error); refused {
@@ -104,7 +106,7 @@ func (w *crashes) sendClassic(p *process, epoch int32) error {
 		return w.leave(p.memberID)
 	case epoch > 0:
 		req := &kmsg.HeartbeatRequest{Group: "g", MemberID: p.memberID, InstanceID: p.instance, Generation: w.s.classic("g").generation}
-		resp := w.call(p, func(t runtime.Ticket) runtime.Result { return w.s.Heartbeat(w.now, t, req) }).(*kmsg.HeartbeatResponse)
+		resp := w.call(func(t runtime.Ticket) runtime.Result { return w.s.Heartbeat(w.now, t, req, p.sender()) }).(*kmsg.HeartbeatResponse)
 		if resp.ErrorCode == kerr.RebalanceInProgress.Code {
 			return nil // the member is slow to join
 		}
@@ -116,9 +118,9 @@ func (w *crashes) sendClassic(p *process, epoch int32) error {
 	}
 	w.s.newID = func() string { return p.name }
 	p.memberID, p.epoch = *cmp.Or(p.instance, &p.client.ID)+"-"+p.name, 1
-	w.call(p, func(t runtime.Ticket) runtime.Result {
+	w.call(func(t runtime.Ticket) runtime.Result {
 		p.joining = t
-		return w.s.JoinGroup(w.now, t, req, p.client)
+		return w.s.JoinGroup(w.now, t, req, p.sender())
 	})
 	return nil
 }
@@ -129,8 +131,8 @@ func (w *crashes) sendConsumer(p *process, epoch int32, topics []string) error {
 		Version: 1, Group: "g", MemberID: p.memberID, InstanceID: p.instance, MemberEpoch: epoch, RebalanceTimeoutMillis: 300_000,
 		SubscribedTopicNames: topics, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-	resp, ok := w.call(p, func(t runtime.Ticket) runtime.Result {
-		return w.s.ConsumerGroupHeartbeat(w.now, t, req, p.client)
+	resp, ok := w.call(func(t runtime.Ticket) runtime.Result {
+		return w.s.ConsumerGroupHeartbeat(w.now, t, req, p.sender())
 	}).(*kmsg.ConsumerGroupHeartbeatResponse)
 	if !ok {
 		return kerr.CoordinatorNotAvailable
@@ -143,7 +145,7 @@ func (w *crashes) sendConsumer(p *process, epoch int32, topics []string) error {
 
 func (w *crashes) sendShare(p *process, epoch int32, topics []string) error {
 	req := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: p.memberID, MemberEpoch: epoch, SubscribedTopicNames: topics}
-	resp, ok := w.call(p, func(t runtime.Ticket) runtime.Result { return w.s.ShareGroupHeartbeat(w.now, t, req, p.client) }).(*ShareHeartbeat)
+	resp, ok := w.call(func(t runtime.Ticket) runtime.Result { return w.s.ShareGroupHeartbeat(w.now, t, req, p.sender()) }).(*ShareHeartbeat)
 	if !ok {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -162,7 +164,7 @@ func (w *crashes) sendStreams(p *process, epoch int32, topics []string) error {
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: topics}},
 		}
 	}
-	resp, ok := w.call(p, func(t runtime.Ticket) runtime.Result { return w.s.StreamsGroupHeartbeat(w.now, t, req, p.client) }).(*StreamsHeartbeat)
+	resp, ok := w.call(func(t runtime.Ticket) runtime.Result { return w.s.StreamsGroupHeartbeat(w.now, t, req, p.sender()) }).(*StreamsHeartbeat)
 	if !ok {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -397,8 +399,8 @@ func TestCommitEndsADisconnection(t *testing.T) {
 		w.cut("a")
 		a := w.processes["a"]
 		a.conn = newConnection()
-		w.call(a, func(t runtime.Ticket) runtime.Result {
-			return w.s.OffsetCommit(w.now, t, commitRequest(a.memberID, a.epoch, 0, 1))
+		w.call(func(t runtime.Ticket) runtime.Result {
+			return w.s.OffsetCommit(w.now, t, commitRequest(a.memberID, a.epoch, 0, 1), a.sender())
 		})
 		w.start("d")
 		w.wantGone("", "")
@@ -476,7 +478,7 @@ func TestReplacementDowngradesAGroup(t *testing.T) {
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	}
 	d := &process{client: w.processes["a"].client, conn: newConnection()}
-	w.call(d, func(t runtime.Ticket) runtime.Result { return w.s.JoinGroup(w.now, t, join, d.client) })
+	w.call(func(t runtime.Ticket) runtime.Result { return w.s.JoinGroup(w.now, t, join, d.sender()) })
 	if g := w.s.classic("g"); g == nil || len(g.members) != 1 || w.reported(MemberCrashed) != "a" {
 		t.Errorf("the group is\n%s", w.dump())
 	}
@@ -544,7 +546,7 @@ func TestDeadMemberIsReportedWithItsOffsets(t *testing.T) {
 		a := w.processes["a"]
 		for partition := range int32(6) {
 			req := commitRequest(a.memberID, a.epoch, partition, 100+int64(partition))
-			w.call(a, func(t runtime.Ticket) runtime.Result { return w.s.OffsetCommit(w.now, t, req) })
+			w.call(func(t runtime.Ticket) runtime.Result { return w.s.OffsetCommit(w.now, t, req, a.sender()) })
 		}
 		w.cut("a")
 		w.start("d")

@@ -20,10 +20,10 @@ type joinRequest struct {
 }
 
 // JoinGroup lets a member into a classic group (v0 to v9).
-func (s *Shard) JoinGroup(now time.Time, t runtime.Ticket, req *kmsg.JoinGroupRequest, c Client) runtime.Result {
+func (s *Shard) JoinGroup(now time.Time, t runtime.Ticket, req *kmsg.JoinGroupRequest, from Sender) runtime.Result {
 	return s.wholly(req.Group, func() runtime.Result {
-		st := &step{now: now, reason: reasonOr(req.Reason, "")}
-		r := &joinRequest{req, c, t}
+		st := &step{now: now, sender: from, reason: reasonOr(req.Reason, "")}
+		r := &joinRequest{req, from.Client, t}
 		if err := s.join(st, r); err != nil {
 			st.reply(t, joinError(req.MemberID, err))
 		}

@@ -46,17 +46,17 @@ func TestAnotherKindOfGroup(t *testing.T) {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis = 9, "g", "consumer", 10000
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte{0, 0}}}
-	joined := response(w.s.JoinGroup(w.now, 1, join, Client{})).(*kmsg.JoinGroupResponse)
+	joined := response(w.s.JoinGroup(w.now, 1, join, Sender{})).(*kmsg.JoinGroupResponse)
 	refused("JoinGroup", joined.ErrorCode, kerr.InconsistentGroupProtocol)
 
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID = "g", "m"
-	synced := response(w.s.SyncGroup(w.now, 1, sync)).(*kmsg.SyncGroupResponse)
+	synced := response(w.s.SyncGroup(w.now, 1, sync, Sender{})).(*kmsg.SyncGroupResponse)
 	refused("SyncGroup", synced.ErrorCode, kerr.UnknownMemberID)
 
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group, beat.MemberID = "g", "m"
-	alive := response(w.s.Heartbeat(w.now, 1, beat)).(*kmsg.HeartbeatResponse)
+	alive := response(w.s.Heartbeat(w.now, 1, beat, Sender{})).(*kmsg.HeartbeatResponse)
 	refused("Heartbeat", alive.ErrorCode, kerr.UnknownMemberID)
 
 	leave := kmsg.NewPtrLeaveGroupRequest()
@@ -69,7 +69,7 @@ func TestAnotherKindOfGroup(t *testing.T) {
 		consume.Version, consume.Group, consume.MemberID, consume.MemberEpoch = 1, "g", "m", epoch
 		consume.RebalanceTimeoutMillis, consume.SubscribedTopicNames = 10000, []string{"t"}
 		consume.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		consumed := response(w.s.ConsumerGroupHeartbeat(w.now, 1, consume, Client{})).(*kmsg.ConsumerGroupHeartbeatResponse)
+		consumed := response(w.s.ConsumerGroupHeartbeat(w.now, 1, consume, Sender{})).(*kmsg.ConsumerGroupHeartbeatResponse)
 		refused("ConsumerGroupHeartbeat", consumed.ErrorCode, kerr.GroupIDNotFound)
 		if m := consumed.ErrorMessage; m == nil || *m != "Group g is not a consumer group." {
 			t.Errorf("at epoch %d: %v", epoch, m)

@@ -98,7 +98,7 @@ func TestAbandonedGroupsTakeLittleMemory(t *testing.T) {
 			req := &kmsg.ConsumerGroupHeartbeatRequest{
 				Version: 1, Group: id, MemberID: "m", SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 			}
-			w.apply(w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Client{}))
+			w.apply(w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Sender{}))
 		},
 	}
 	for _, tc := range []struct {
@@ -117,7 +117,7 @@ func TestAbandonedGroupsTakeLittleMemory(t *testing.T) {
 		commit := commitOf(tc.offsets)
 		for i := range groups {
 			commit.Group = fmt.Sprintf("report-%036d", i)
-			w.apply(w.s.OffsetCommit(w.now, w.ticket(), commit))
+			w.apply(w.s.OffsetCommit(w.now, w.ticket(), commit, Sender{}))
 			visits[tc.visit](w, commit.Group)
 			w.advance(time.Minute) // the member's session ends
 		}

@@ -63,12 +63,12 @@ func TestConsumerGroupFencesClassicMembersAsAClassicGroupDoes(t *testing.T) {
 		"another generation":            {m.MemberID, nil, m.Generation + 1, kerr.IllegalGeneration},
 	} {
 		sync := &kmsg.SyncGroupRequest{Group: "g", MemberID: c.member, InstanceID: c.instance, Generation: c.generation}
-		wantCode(t, "SyncGroup of "+name, responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), sync)).ErrorCode, c.want)
+		wantCode(t, "SyncGroup of "+name, responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), sync, Sender{})).ErrorCode, c.want)
 		beat := &kmsg.HeartbeatRequest{Group: "g", MemberID: c.member, InstanceID: c.instance, Generation: c.generation}
-		wantCode(t, "Heartbeat of "+name, responseTo[*kmsg.HeartbeatResponse](w, w.s.Heartbeat(w.now, w.ticket(), beat)).ErrorCode, c.want)
+		wantCode(t, "Heartbeat of "+name, responseTo[*kmsg.HeartbeatResponse](w, w.s.Heartbeat(w.now, w.ticket(), beat, Sender{})).ErrorCode, c.want)
 	}
 	sync := &kmsg.SyncGroupRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation, Protocol: new("sticky")}
-	synced := responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), sync))
+	synced := responseTo[*kmsg.SyncGroupResponse](w, w.s.SyncGroup(w.now, w.ticket(), sync, Sender{}))
 	wantCode(t, "SyncGroup for another protocol", synced.ErrorCode, kerr.InconsistentGroupProtocol)
 	wantError(t, "a commit of another generation", w.commit(m.MemberID, m.Generation+1, 5), kerr.IllegalGeneration)
 }

@@ -40,7 +40,7 @@ func TestCommittedEpochZero(t *testing.T) {
 		"OffsetCommit": func(w *world, at position) {
 			req := commitRequest("", -1, 0, at.offset)
 			req.Topics[0].Partitions[0].LeaderEpoch = at.epoch
-			w.apply(w.s.OffsetCommit(w.now, w.ticket(), req))
+			w.apply(w.s.OffsetCommit(w.now, w.ticket(), req, Sender{}))
 		},
 		"TxnOffsetCommit": func(w *world, at position) {
 			req := txnCommitOf(at.offset)
@@ -79,7 +79,7 @@ func TestEpochZeroCostsNoAllocation(t *testing.T) {
 	allocations := func(epoch int32) float64 {
 		req := commitRequest("", -1, 0, 90)
 		req.Topics[0].Partitions[0].LeaderEpoch = epoch
-		return testing.AllocsPerRun(100, func() { w.s.OffsetCommit(w.now, 1, req) })
+		return testing.AllocsPerRun(100, func() { w.s.OffsetCommit(w.now, 1, req, Sender{}) })
 	}
 	if zero, other := allocations(0), allocations(2); zero > other {
 		t.Errorf("%v allocations with epoch 0, and %v with another epoch", zero, other)

@@ -18,7 +18,7 @@ func TestAnOffsetOfADeletedTopicIsNotStoredForItsSuccessor(t *testing.T) {
 		req, commit, fetch := commitRequest("a", a.epoch, 0, offset), w.ticket(), w.ticket()
 		req.Version, req.Topics[0].TopicID = 9, w.img.Topic("t").ID
 		req.Topics[0].Partitions[0].LeaderEpoch = leaderEpoch
-		w.apply(w.s.OffsetCommit(w.now, commit, req))
+		w.apply(w.s.OffsetCommit(w.now, commit, req, Sender{}))
 		w.apply(w.s.OffsetFetch(w.now, fetch, &kmsg.OffsetFetchRequestGroup{
 			Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
 		}, true))

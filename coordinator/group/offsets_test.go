@@ -23,7 +23,7 @@ func (w *world) commitTo(topic string, m soleMember, offset int64) {
 	w.t.Helper()
 	req := commitRequest(m.id, m.epoch, 0, offset)
 	req.Topics[0].Topic, req.Topics[0].TopicID = topic, w.s.topicID(topic)
-	r := responseTo[*kmsg.OffsetCommitResponse](w, w.s.OffsetCommit(w.now, w.ticket(), req))
+	r := responseTo[*kmsg.OffsetCommitResponse](w, w.s.OffsetCommit(w.now, w.ticket(), req, Sender{}))
 	wantCode(w.t, "the commit to "+topic, r.Topics[0].Partitions[0].ErrorCode, nil)
 }
 
@@ -122,7 +122,7 @@ func TestRetentionTimeOfAnOldCommitOverridesTheBrokers(t *testing.T) {
 	w := newWorld(t)
 	req := commitRequest("", -1, 0, 5)
 	req.Version, req.RetentionTimeMillis = 2, time.Hour.Milliseconds()
-	w.apply(w.s.OffsetCommit(w.now, w.ticket(), req))
+	w.apply(w.s.OffsetCommit(w.now, w.ticket(), req, Sender{}))
 	w.img = testTopics(t, 1, map[string]int{"t": 1})
 	w.form("consumer").leave()
 	w.load()

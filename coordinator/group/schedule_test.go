@@ -131,7 +131,7 @@ func (c *classicConsumer) joined(w *world, r *kmsg.JoinGroupResponse) {
 		req.GroupAssignment = assignRange(w, c.cooperative, r.Members)
 	}
 	c.syncing = w.ticket()
-	w.apply(w.s.SyncGroup(w.now, c.syncing, req))
+	w.apply(w.s.SyncGroup(w.now, c.syncing, req, Sender{}))
 }
 
 func (c *classicConsumer) synced(r *kmsg.SyncGroupResponse) {
@@ -152,7 +152,7 @@ func (c *classicConsumer) beat(w *world) {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.InstanceID, req.Generation = 4, "g", c.id, c.instance, c.generation
 	t := w.ticket()
-	w.apply(w.s.Heartbeat(w.now, t, req))
+	w.apply(w.s.Heartbeat(w.now, t, req, Sender{}))
 	switch err := kerr.ErrorForCode(w.replies[t].(*kmsg.HeartbeatResponse).ErrorCode); {
 	case errors.Is(err, kerr.RebalanceInProgress):
 		c.in = false
@@ -359,7 +359,7 @@ func (s *schedule) commit(c consumer, late bool) {
 		}}}
 		send := func() {
 			t := s.w.ticket()
-			s.w.apply(s.w.s.OffsetCommit(s.w.now, t, req))
+			s.w.apply(s.w.s.OffsetCommit(s.w.now, t, req, Sender{}))
 			if r, ok := s.w.replies[t].(*kmsg.OffsetCommitResponse); !ok || r.Topics[0].Partitions[0].ErrorCode != 0 {
 				return
 			}

@@ -83,7 +83,7 @@ func (s *script) run(d *datadriven.TestData) string {
 		r := kmsg.NewPtrHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 4, "g", a.str("member"), a.num("generation"), a.ptr("instance")
 		t := s.open("heartbeat of " + r.MemberID)
-		s.show(s.s.Heartbeat(s.now, t, r))
+		s.show(s.s.Heartbeat(s.now, t, r, Sender{}))
 	case "leave":
 		r := kmsg.NewPtrLeaveGroupRequest()
 		r.Version, r.Group = 5, "g"
@@ -102,7 +102,7 @@ func (s *script) run(d *datadriven.TestData) string {
 		p.Offset = int64(a.num("offset"))
 		r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: a.topic(), Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
 		t := s.open("commit")
-		s.show(s.s.OffsetCommit(s.now, t, r))
+		s.show(s.s.OffsetCommit(s.now, t, r, Sender{}))
 	case "fetch":
 		r := kmsg.NewOffsetFetchRequestGroup()
 		r.Group, r.Topics = "g", []kmsg.OffsetFetchRequestGroupTopic{{Topic: a.topic(), Partitions: []int32{0}}}
@@ -187,7 +187,7 @@ func (s *script) joinGroup(a args) runtime.Result {
 	if r.InstanceID != nil {
 		who += " (" + *r.InstanceID + ")"
 	}
-	return s.s.JoinGroup(s.now, s.open("join of "+who), r, Client{"client", "/host"})
+	return s.s.JoinGroup(s.now, s.open("join of "+who), r, Sender{Client: Client{"client", "/host"}})
 }
 
 func (s *script) syncGroup(a args) runtime.Result {
@@ -205,7 +205,7 @@ func (s *script) syncGroup(a args) runtime.Result {
 		}
 		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member, MemberAssignment: b})
 	}
-	return s.s.SyncGroup(s.now, s.open("sync of "+r.MemberID), r)
+	return s.s.SyncGroup(s.now, s.open("sync of "+r.MemberID), r, Sender{})
 }
 
 func (s *script) consumerBeat(a args) runtime.Result {
@@ -224,7 +224,7 @@ func (s *script) consumerBeat(a args) runtime.Result {
 			r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: owned[id]})
 		}
 	}
-	return s.s.ConsumerGroupHeartbeat(s.now, s.open("beat of "+r.MemberID), r, Client{"client", "/host"})
+	return s.s.ConsumerGroupHeartbeat(s.now, s.open("beat of "+r.MemberID), r, Sender{Client: Client{"client", "/host"}})
 }
 
 // show applies a result and prints it.

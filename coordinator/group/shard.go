@@ -28,10 +28,6 @@ type Shard struct {
 	// few replicas are in sync.
 	writable func() error
 
-	// sees says which topics the client may see whose request is handled; nil for all.
-	sees func(topic string) bool
-	// conn is the connection of the request that is handled, or nil.
-	conn *Connection
 	// disconnections are soft state, by group and in the order of their moments; see disconnected.go.
 	disconnections map[string][]disconnection
 	lastMoment     moment
@@ -68,17 +64,11 @@ func NewShard(cfg *Config, newID func() string, image func() *metadata.Image, wr
 	}
 }
 
-// SeenBy handles a request for a client that may not see all topics: patterns that are
-// resolved meanwhile match none of the others. sees may be nil, for all.
-func (s *Shard) SeenBy(sees func(topic string) bool, handle func() runtime.Result) runtime.Result {
-	s.sees = sees
-	defer func() { s.sees = nil }()
-	return handle()
-}
-
 // step collects what one input makes happen.
 type step struct {
 	now time.Time
+	// sender is zero unless the input is a member's request.
+	sender Sender
 	// reason is that of a JoinGroup request (KIP-800).
 	reason string
 	runtime.Result

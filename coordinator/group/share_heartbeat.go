@@ -49,10 +49,10 @@ type ShareState struct {
 // ShareGroupHeartbeat responds with a *[ShareHeartbeat] (v1; KIP-932). A member joins with epoch
 // 0, stays alive by sending its epoch, and leaves with -1. Partitions are not revoked before other
 // members get them: a member has its new partitions immediately.
-func (s *Shard) ShareGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.ShareGroupHeartbeatRequest, c Client) runtime.Result {
+func (s *Shard) ShareGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.ShareGroupHeartbeatRequest, from Sender) runtime.Result {
 	return s.wholly(req.GroupID, func() runtime.Result {
-		st := &step{now: now}
-		resp, err := s.shareHeartbeat(st, req, c)
+		st := &step{now: now, sender: from}
+		resp, err := s.shareHeartbeat(st, req, from.Client)
 		if err != nil {
 			r := kmsg.NewPtrShareGroupHeartbeatResponse()
 			r.ErrorCode = code(err)

@@ -53,7 +53,7 @@ func (w *world) shareBeat(member string, epoch int32, away bool, topics ...strin
 		req := kmsg.NewPtrShareGroupHeartbeatRequest()
 		req.Version, req.GroupID, req.MemberID, req.MemberEpoch, req.SubscribedTopicNames = 1, "g", member, epoch, topics
 		t := w.ticket()
-		w.apply(w.s.ShareGroupHeartbeat(w.now, t, req, Client{ID: "c"}))
+		w.apply(w.s.ShareGroupHeartbeat(w.now, t, req, Sender{Client: Client{ID: "c"}}))
 		return w.replies[t].(*ShareHeartbeat)
 	}
 	first := send(epoch, topics)

@@ -27,10 +27,10 @@ type StreamsHeartbeat struct {
 // Streams application joins with epoch 0 and its topology, stays alive by sending its epoch, and
 // reports the tasks it owns while it has tasks to revoke. It leaves with epoch -1, or -2 if it is a
 // static member that will rejoin.
-func (s *Shard) StreamsGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.StreamsGroupHeartbeatRequest, c Client) runtime.Result {
+func (s *Shard) StreamsGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.StreamsGroupHeartbeatRequest, from Sender) runtime.Result {
 	return s.wholly(req.Group, func() runtime.Result {
-		st := &step{now: now}
-		resp, err := s.streamsHeartbeat(st, req, c)
+		st := &step{now: now, sender: from}
+		resp, err := s.streamsHeartbeat(st, req, from.Client)
 		if err != nil {
 			resp = &StreamsHeartbeat{StreamsGroupHeartbeatResponse: kmsg.NewPtrStreamsGroupHeartbeatResponse()}
 			resp.ErrorCode, resp.Status = code(err), []kmsg.StreamsGroupHeartbeatResponseStatus{}
@@ -44,7 +44,7 @@ func (s *Shard) StreamsGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg
 }
 
 func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatRequest, c Client) (*StreamsHeartbeat, error) {
-	b := &streamsBeat{StreamsGroupHeartbeatRequest: req, client: c}
+	b := &streamsBeat{StreamsGroupHeartbeatRequest: req, client: c, conn: st.sender.Conn}
 	if err := b.read(); err != nil {
 		return nil, err
 	}
@@ -107,6 +107,7 @@ func (s *Shard) streamsHeartbeat(st *step, req *kmsg.StreamsGroupHeartbeatReques
 type streamsBeat struct {
 	*kmsg.StreamsGroupHeartbeatRequest
 	client   Client
+	conn     *Connection
 	topology *streams.Topology // nil if it did not come
 	owned    taskRoles         // nil if the member did not say
 	// offsets and ends are nil if nothing changed.
@@ -312,7 +313,7 @@ func (s *Shard) streamsSender(g *streamsGroup, b *streamsBeat) (*streamsMember, 
 		case !known || id == b.MemberID:
 		case b.MemberEpoch != 0:
 			return nil, reject(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", b.MemberID, *b.InstanceID, id)
-		case g.members[id].epoch != epochLeaveStatic && !s.mayTakeInstanceID(g.id, &g.members[id].presence):
+		case g.members[id].epoch != epochLeaveStatic && !s.mayTakeInstanceID(b.conn, g.id, &g.members[id].presence):
 			return nil, reject(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", b.MemberID, *b.InstanceID, id)
 		default:
 			return g.members[id], nil

@@ -29,7 +29,7 @@ func TestInvalidSubscriptionCreatesNoGroup(t *testing.T) {
 func TestCoordinatorChoosesTheMemberIDInVersion0(t *testing.T) {
 	w := worldWithTopics(t)
 	req := consumerJoin("", func(r *consumerRequest) { r.Version = 0 })
-	r := responseTo[*kmsg.ConsumerGroupHeartbeatResponse](w, w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Client{}))
+	r := responseTo[*kmsg.ConsumerGroupHeartbeatResponse](w, w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), req, Sender{}))
 	if r.ErrorCode != 0 || *r.MemberID == "" {
 		t.Errorf("%+v", r)
 	}
@@ -71,10 +71,9 @@ func TestOnlyTopicsThatAPatternMatchesStartAnEpoch(t *testing.T) {
 
 func TestMatchesOfARestrictedClientAreNotRememberedForOthers(t *testing.T) {
 	w := worldWithTopics(t)
-	w.apply(w.s.SeenBy(func(topic string) bool { return topic == "t" }, func() runtime.Result {
-		return w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), consumerJoin("a", pattern(".*")), Client{})
-	}))
-	topics, err := w.s.matching(w.img, ".*")
+	sees := func(topic string) bool { return topic == "t" }
+	w.apply(w.s.ConsumerGroupHeartbeat(w.now, w.ticket(), consumerJoin("a", pattern(".*")), Sender{Sees: sees}))
+	topics, err := w.s.matching(w.img, ".*", nil)
 	wantError(t, "matching", err, nil)
 	wantPrinted(t, "topics", topics, "[t u]")
 }

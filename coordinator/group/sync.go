@@ -19,9 +19,9 @@ func syncError(err error) *kmsg.SyncGroupResponse {
 
 // SyncGroup takes the assignment from the leader and gives each member its
 // part (v0 to v5).
-func (s *Shard) SyncGroup(now time.Time, t runtime.Ticket, req *kmsg.SyncGroupRequest) runtime.Result {
+func (s *Shard) SyncGroup(now time.Time, t runtime.Ticket, req *kmsg.SyncGroupRequest, from Sender) runtime.Result {
 	return s.wholly(req.Group, func() runtime.Result {
-		st := &step{now: now}
+		st := &step{now: now, sender: from}
 		if err := s.sync(st, t, req); err != nil {
 			st.reply(t, syncError(err))
 		}
@@ -144,8 +144,8 @@ func (s *Shard) syncTimeout(st *step, g *classicGroup) {
 
 // Heartbeat keeps a member's session alive and tells it of a rebalance (v0 to
 // v4).
-func (s *Shard) Heartbeat(now time.Time, t runtime.Ticket, req *kmsg.HeartbeatRequest) runtime.Result {
-	st := &step{now: now}
+func (s *Shard) Heartbeat(now time.Time, t runtime.Ticket, req *kmsg.HeartbeatRequest, from Sender) runtime.Result {
+	st := &step{now: now, sender: from}
 	resp := kmsg.NewPtrHeartbeatResponse()
 	resp.ErrorCode = code(s.heartbeat(st, req))
 	st.reply(t, resp)

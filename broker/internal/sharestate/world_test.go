@@ -298,7 +298,7 @@ func (w *world) heartbeat(member string, epoch int32) (assigned []int32) {
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"jobs"}}
 	for progress := true; progress && ctx.Err() == nil; {
 		h, err := callGroup[*group.ShareHeartbeat](w.driver(), func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.ShareGroupHeartbeat(now, t, req, group.Client{})
+			return s.ShareGroupHeartbeat(now, t, req, group.Sender{})
 		})
 		if err != nil {
 			break

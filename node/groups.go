@@ -104,8 +104,8 @@ func (n *Node) newGroups(v *config.Values, now func() time.Time) (*runtime.Runti
 		OnLoaded: func(partition int32, took time.Duration, records int64) {
 			if records > 0 {
 				n.census.Recount()
-				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("group coordinator loaded")
 			}
+			n.logLoad("group coordinator loaded")(partition, took, records)
 		},
 	})
 }
@@ -213,6 +213,15 @@ func tellShards[S runtime.Shard](ctx context.Context, r runtime.Caller[S], notif
 		}
 		if pause.Wait(ctx) != nil {
 			return
+		}
+	}
+}
+
+// logLoad returns the OnLoaded of a coordinator, which logs the load of each shard that has records.
+func (n *Node) logLoad(message string) func(partition int32, took time.Duration, records int64) {
+	return func(partition int32, took time.Duration, records int64) {
+		if records > 0 {
+			n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg(message)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -35,11 +34,7 @@ func (n *Node) newRegistry(o Options) error {
 	shards, err := runtime.New(runtime.Options[*rest.Shard]{
 		Name: "schema", NewShard: func(int32, func() error) *rest.Shard { return rest.NewShard().WithLog(n.log) },
 		Now: o.Now, Log: n.log, LoadBufferBytes: v.Int("offsets.load.buffer.size"), Shared: true,
-		OnLoaded: func(partition int32, took time.Duration, records int64) {
-			if records > 0 {
-				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("schema registry loaded")
-			}
-		},
+		OnLoaded: n.logLoad("schema registry loaded"),
 	})
 	if err != nil {
 		return err

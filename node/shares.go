@@ -101,11 +101,7 @@ func (n *Node) newShares(o Options) error {
 		Now:             o.Now,
 		Log:             n.log,
 		LoadBufferBytes: v.Int("share.coordinator.load.buffer.size"),
-		OnLoaded: func(partition int32, took time.Duration, records int64) {
-			if records > 0 {
-				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("share coordinator loaded")
-			}
-		},
+		OnLoaded:        n.logLoad("share coordinator loaded"),
 		OnEffect: func(partition, epoch int32, effect any) {
 			if p, ok := effect.(share.Prune); ok {
 				n.background.Go(func() { n.pruneShares(partition, epoch, p.Before) })

@@ -50,11 +50,7 @@ func (n *Node) newTransactions(o Options) error {
 		Now:             o.Now,
 		Log:             n.log,
 		LoadBufferBytes: v.Int("transaction.state.log.load.buffer.size"),
-		OnLoaded: func(partition int32, took time.Duration, records int64) {
-			if records > 0 {
-				n.log.Info().Int32("partition", partition).Int64("records", records).Dur("took", took).Msg("transaction coordinator loaded")
-			}
-		},
+		OnLoaded:        n.logLoad("transaction coordinator loaded"),
 		OnEffect: func(partition, epoch int32, effect any) {
 			switch e := effect.(type) {
 			case txn.SendMarkers:

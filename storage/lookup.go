@@ -16,8 +16,13 @@ func (l *Log) OffsetForTimestamp(ts int64, upTo int64) (TimestampOffset, bool, e
 	if err := l.dir.err(); err != nil {
 		return TimestampOffset{}, false, err
 	}
+	return l.lookUp(func() (TimestampOffset, bool, error) { return l.searchTime(ts, upTo) })
+}
+
+// lookUp runs a search, and begins it again if a segment has gone meanwhile.
+func (l *Log) lookUp(search func() (TimestampOffset, bool, error)) (TimestampOffset, bool, error) {
 	for {
-		t, ok, err := l.searchTime(ts, upTo)
+		t, ok, err := search()
 		if errors.Is(err, errGone) {
 			if err = l.stillThere(); err == nil {
 				continue
@@ -173,18 +178,7 @@ func (l *Log) MaxTimestampOffset() (TimestampOffset, bool, error) {
 	if l.removed.Load() {
 		return TimestampOffset{}, false, l.stillThere() // the search may need no file, and would not notice
 	}
-	for {
-		t, ok, err := l.searchMaxTime()
-		if errors.Is(err, errGone) {
-			if err = l.stillThere(); err == nil {
-				continue
-			}
-		}
-		if err != nil {
-			return TimestampOffset{}, false, l.lookupError(err)
-		}
-		return t, ok, nil
-	}
+	return l.lookUp(l.searchMaxTime)
 }
 
 func (l *Log) searchMaxTime() (TimestampOffset, bool, error) {

@@ -164,19 +164,10 @@ func (r *Response) AppendFrame(dst []byte, correlationID int32) ([]byte, []wire.
 }
 
 // AppendTo encodes the body with a copy of the records. The sender does not use
-// it; it makes Response a kmsg.Response like any other. Records that cannot
-// be read are left out.
+// it; it makes Response a kmsg.Response like any other.
 func (r *Response) AppendTo(dst []byte) []byte {
 	body := r.appendBody(nil, 0)
-	at := 0
-	for _, s := range r.splices {
-		dst = append(dst, body[at:s.At]...)
-		at = s.At
-		if with, err := s.Slice.AppendTo(dst); err == nil {
-			dst = with
-		}
-	}
-	return append(dst, body[at:]...)
+	return wire.AppendSpliced(dst, body, r.splices)
 }
 
 // appendBody appends the body; splices are counted from start.

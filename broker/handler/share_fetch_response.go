@@ -114,15 +114,7 @@ func (r *shareFetchResponse) AppendFrame(dst []byte, correlationID int32) ([]byt
 // AppendTo encodes the body with a copy of the records; see fetching.Response.AppendTo.
 func (r *shareFetchResponse) AppendTo(dst []byte) []byte {
 	body := r.appendBody(nil, 0)
-	at := 0
-	for _, s := range r.splices {
-		dst = append(dst, body[at:s.At]...)
-		at = s.At
-		if with, err := s.Slice.AppendTo(dst); err == nil {
-			dst = with
-		}
-	}
-	return append(dst, body[at:]...)
+	return wire.AppendSpliced(dst, body, r.splices)
 }
 
 func (r *shareFetchResponse) appendBody(dst []byte, start int) []byte {

@@ -25,12 +25,7 @@ func (s *Shard) DescribeGroup(_ time.Time, t runtime.Ticket, id string, version 
 	if g == nil {
 		resp.State = stateDead.String()
 		if version >= 6 {
-			resp.ErrorCode = kerr.GroupIDNotFound.Code
-			message := "Group " + id + " not found."
-			if s.groups[id] != nil {
-				message = "Group " + id + " is not a classic group."
-			}
-			resp.ErrorMessage = &message
+			resp.ErrorCode, resp.ErrorMessage = codeAndMessage(s.errNoGroup("classic", id))
 		}
 		return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
 	}

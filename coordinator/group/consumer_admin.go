@@ -41,11 +41,7 @@ func (s *Shard) DescribeConsumerGroup(_ time.Time, t runtime.Ticket, id string) 
 		return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
 	}
 	if g == nil {
-		message := "Group " + id + " not found."
-		if s.groups[id] != nil {
-			message = "Group " + id + " is not a consumer group."
-		}
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, &message
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(s.errNoGroup("consumer", id))
 		return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: &resp}}}
 	}
 	img := s.image()

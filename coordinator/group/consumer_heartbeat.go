@@ -24,10 +24,7 @@ func (s *Shard) ConsumerGroupHeartbeat(now time.Time, t runtime.Ticket, req *kms
 		resp, err := s.consumerHeartbeat(st, req, from.Client)
 		if err != nil {
 			resp = kmsg.NewPtrConsumerGroupHeartbeatResponse()
-			resp.ErrorCode = code(err)
-			if m := message(err); m != "" {
-				resp.ErrorMessage = &m
-			}
+			resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
 		}
 		st.reply(t, resp)
 		return st.Result
@@ -499,10 +496,7 @@ func milliseconds(ms int32) time.Duration { return time.Duration(ms) * time.Mill
 func (s *Shard) consumerLeave(st *step, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	g := s.consumer(req.Group)
 	if g == nil {
-		if s.groups[req.Group] != nil {
-			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
-		}
-		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", req.Group)
+		return nil, s.errNoGroup("consumer", req.Group)
 	}
 	var m *consumerMember
 	if req.InstanceID == nil {

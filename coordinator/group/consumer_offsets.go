@@ -67,15 +67,10 @@ func (g *consumerGroup) admitTxnCommit(s *Shard, req *kmsg.TxnOffsetCommitReques
 		return nil
 	}
 	stale, err := g.checkCommit(req.MemberID, req.Generation, true)
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			if err != nil || stale == nil {
-				break
-			}
-			err = stale(topicIDPartition{Topic: s.topicID(t.Topic), Partition: p.Partition})
-		}
+	if err != nil || stale == nil {
+		return err
 	}
-	return err
+	return s.anyStaleInTxn(req.Topics, stale)
 }
 
 func (g *consumerGroup) subscribed() (func(topic string) bool, error) {

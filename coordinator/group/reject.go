@@ -204,6 +204,22 @@ func reject(e *kerr.Error, format string, args ...any) error {
 	return &rejection{e, fmt.Sprintf(format, args...)}
 }
 
+// errNoGroup is the error for an id that names no group of a kind, such as "share".
+func (s *Shard) errNoGroup(kind, id string) error {
+	if s.groups[id] != nil {
+		return reject(kerr.GroupIDNotFound, "Group %s is not a %s group.", id, kind)
+	}
+	return reject(kerr.GroupIDNotFound, "Group %s not found.", id)
+}
+
+// codeAndMessage returns the two fields of a response for an error.
+func codeAndMessage(err error) (int16, *string) {
+	if m := message(err); m != "" {
+		return code(err), &m
+	}
+	return code(err), nil
+}
+
 // checkNames refuses a heartbeat, of any kind of group, that has a blank name. Nil is no name.
 func checkNames(member, group, instance, rack *string) error {
 	for i, name := range []*string{member, group, instance, rack} {

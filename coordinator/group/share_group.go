@@ -242,11 +242,7 @@ func (s *Shard) DescribeShareGroup(_ time.Time, t runtime.Ticket, id string) run
 		return result
 	}
 	if g == nil {
-		message := "Group " + id + " not found."
-		if s.groups[id] != nil {
-			message = "Group " + id + " is not a share group."
-		}
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, &message
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(s.errNoGroup("share", id))
 		return result
 	}
 	img := s.image()

@@ -55,10 +55,7 @@ func (s *Shard) ShareGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg.S
 		resp, err := s.shareHeartbeat(st, req, from.Client)
 		if err != nil {
 			r := kmsg.NewPtrShareGroupHeartbeatResponse()
-			r.ErrorCode = code(err)
-			if m := message(err); m != "" {
-				r.ErrorMessage = &m
-			}
+			r.ErrorCode, r.ErrorMessage = codeAndMessage(err)
 			resp = &ShareHeartbeat{ShareGroupHeartbeatResponse: r}
 		}
 		st.reply(t, resp)
@@ -238,10 +235,7 @@ func (s *Shard) watchShare(st *step, g *shareGroup, memberID string) {
 func (s *Shard) shareLeave(st *step, req *kmsg.ShareGroupHeartbeatRequest) (*ShareHeartbeat, error) {
 	g := s.share(req.GroupID)
 	if g == nil {
-		if s.groups[req.GroupID] != nil {
-			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a share group.", req.GroupID)
-		}
-		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", req.GroupID)
+		return nil, s.errNoGroup("share", req.GroupID)
 	}
 	m := g.members[req.MemberID]
 	if m == nil {

@@ -30,10 +30,8 @@ func (s *Shard) ShareOffsets(_ time.Time, t runtime.Ticket, id string) runtime.R
 func (s *Shard) emptyShare(id string) (*shareGroup, error) {
 	g := s.share(id)
 	switch {
-	case g == nil && s.groups[id] != nil:
-		return nil, reject(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
 	case g == nil:
-		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", id)
+		return nil, s.errNoGroup("share", id)
 	case !g.isEmpty():
 		return nil, kerr.NonEmptyGroup
 	}

@@ -39,11 +39,7 @@ func (s *Shard) DescribeStreamsGroup(_ time.Time, t runtime.Ticket, id string) r
 		return result
 	}
 	if g == nil {
-		message := "Group " + id + " not found."
-		if s.groups[id] != nil {
-			message = "Group " + id + " is not a streams group."
-		}
-		resp.ErrorCode, resp.ErrorMessage = kerr.GroupIDNotFound.Code, &message
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(s.errNoGroup("streams", id))
 		return result
 	}
 	resp.State, resp.Epoch, resp.AssignmentEpoch, resp.AssignorName = g.stateName(), g.epoch, g.targetEpoch, kmsg.StringPtr(streamsAssignor)

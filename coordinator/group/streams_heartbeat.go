@@ -33,10 +33,8 @@ func (s *Shard) StreamsGroupHeartbeat(now time.Time, t runtime.Ticket, req *kmsg
 		resp, err := s.streamsHeartbeat(st, req, from.Client)
 		if err != nil {
 			resp = &StreamsHeartbeat{StreamsGroupHeartbeatResponse: kmsg.NewPtrStreamsGroupHeartbeatResponse()}
-			resp.ErrorCode, resp.Status = code(err), []kmsg.StreamsGroupHeartbeatResponseStatus{}
-			if m := message(err); m != "" {
-				resp.ErrorMessage = &m
-			}
+			resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
+			resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 		}
 		st.reply(t, resp)
 		return st.Result
@@ -438,10 +436,7 @@ func (s *Shard) replaceStreamsMember(st *step, g *streamsGroup, old *streamsMemb
 func (s *Shard) streamsLeave(st *step, b *streamsBeat) (*StreamsHeartbeat, error) {
 	g := s.streams(b.Group)
 	if g == nil {
-		if s.groups[b.Group] != nil {
-			return nil, reject(kerr.GroupIDNotFound, "Group %s is not a streams group.", b.Group)
-		}
-		return nil, reject(kerr.GroupIDNotFound, "Group %s not found.", b.Group)
+		return nil, s.errNoGroup("streams", b.Group)
 	}
 	m, err := s.streamsSender(g, b)
 	if err != nil {

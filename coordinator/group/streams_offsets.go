@@ -64,15 +64,10 @@ func (g *streamsGroup) admitTxnCommit(s *Shard, req *kmsg.TxnOffsetCommitRequest
 		return nil
 	}
 	stale, err := g.checkCommit(s, req.MemberID, req.Generation, true)
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			if err != nil || stale == nil {
-				break
-			}
-			err = stale(topicIDPartition{Topic: s.topicID(t.Topic), Partition: p.Partition})
-		}
+	if err != nil || stale == nil {
+		return err
 	}
-	return err
+	return s.anyStaleInTxn(req.Topics, stale)
 }
 
 // admitFetch lets a member read that gives its current epoch, and everybody who gives none.

@@ -88,6 +88,19 @@ type Splice struct {
 	Slice *storage.Slice
 }
 
+// AppendSpliced appends a body with a copy of the records that belong into it. Records that cannot be read are left out.
+func AppendSpliced(dst, body []byte, splices []Splice) []byte {
+	at := 0
+	for _, s := range splices {
+		dst = append(dst, body[at:s.At]...)
+		at = s.At
+		if with, err := s.Slice.AppendTo(dst); err == nil {
+			dst = with
+		}
+	}
+	return append(dst, body[at:]...)
+}
+
 // KeepElements is the longest slice that is kept for the next request, so that the memory of
 // one huge request does not stay.
 const KeepElements = 64

@@ -420,11 +420,13 @@ func unpack(records []record, of partition, batch protocol.Batch, from, to int64
 		}
 		return append(records, one), 0, nil
 	}
-	payload, err := protocol.Decompress(nil, batch.Codec(), batch.Payload(), mostUnpacked)
-	if err != nil {
+	r := batch.Records(mostUnpacked)
+	if r.Size() > mostUnpacked { // a page holds on to an uncompressed batch too
+		return records, 0, protocol.ErrTooLarge
+	}
+	if err := r.Err(); err != nil {
 		return records, 0, fmt.Errorf("offset %d: %w", batch.BaseOffset(), err)
 	}
-	r := protocol.NewRecordReader(payload, batch.Count())
 	for rec := range r.All {
 		one.Offset = batch.BaseOffset() + int64(rec.OffsetDelta)
 		if one.Offset < from || one.Offset >= to {
@@ -436,7 +438,7 @@ func unpack(records []record, of partition, batch protocol.Batch, from, to int64
 		one.Key, one.Value, one.Headers = rec.Key, rec.Value, slices.Clone(rec.Headers)
 		records = append(records, one)
 	}
-	return records, len(payload), r.Err()
+	return records, r.Size(), r.Err()
 }
 
 // release forgets what the buffer of a stream took.

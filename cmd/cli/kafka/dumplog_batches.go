@@ -88,25 +88,19 @@ func (d *dumper) printBatch(f *segmentFile, b protocol.Batch, position int64) er
 	return err
 }
 
-// payload reads and unpacks the records of a batch.
-func (f *segmentFile) payload(header protocol.Batch, position int64) ([]byte, error) {
-	if header.Size() > maxDumpedBatch {
-		return nil, fmt.Errorf("it is larger than %d MiB", maxDumpedBatch>>20)
-	}
-	packed := make([]byte, header.Size()-protocol.BatchHeaderLen)
-	if _, err := f.ReadAt(packed, position+protocol.BatchHeaderLen); err != nil || header.Codec() == protocol.None || header.Count() == 0 {
-		return packed, err
-	}
-	return protocol.Decompress(nil, header.Codec(), packed, maxDumpedBatch)
-}
-
 // printRecords prints a line for each record. previous is the offset of the last one that was printed.
 func (d *dumper) printRecords(f *segmentFile, header protocol.Batch, position int64, previous *int64) error {
-	payload, err := f.payload(header, position)
-	if err != nil {
+	if header.Size() > maxDumpedBatch {
+		return fmt.Errorf("it is larger than %d MiB", maxDumpedBatch>>20)
+	}
+	batch := make(protocol.Batch, header.Size())
+	if _, err := f.ReadAt(batch, position); err != nil {
 		return err
 	}
-	reader := protocol.NewRecordReader(payload, header.Count())
+	if batch.Count() == 0 && len(batch.Payload()) == 0 {
+		return nil // compaction has emptied the batch, which may still name a codec
+	}
+	reader := batch.Records(maxDumpedBatch)
 	for r := range reader.All {
 		offset := header.BaseOffset() + int64(r.OffsetDelta)
 		if offset != *previous+1 { // no damage: compaction leaves gaps

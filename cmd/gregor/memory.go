@@ -3,11 +3,12 @@ package main
 import (
 	"math"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime/debug"
 	"strconv"
 	"strings"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // memoryLimits is what the process may take of memory.
@@ -26,25 +27,23 @@ const outsideHeap = 48 << 20
 // limitMemory tells the garbage collector of the container's memory limit, which Go does
 // not look for itself: it collects harder when the heap comes near the limit, instead of
 // growing until the kernel ends the process. An explicit GOMEMLIMIT wins.
-func limitMemory(root string) memoryLimits {
+func limitMemory(container, machine int64) memoryLimits {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 			return memoryLimits{process: limit}
 		}
-		return memoryLimits{process: machineMemory(root)}
+		return memoryLimits{process: machine}
 	}
-	limit := cgroupLimit(root)
-	if limit == 0 {
-		return memoryLimits{process: machineMemory(root)}
+	if container == 0 {
+		return memoryLimits{process: machine}
 	}
-	collector := limit - min(max(limit/10, outsideHeap), limit/2)
+	collector := container - min(max(container/10, outsideHeap), container/2)
 	debug.SetMemoryLimit(collector)
-	return memoryLimits{process: limit, collector: collector}
+	return memoryLimits{process: container, collector: collector}
 }
 
 // hardMemoryLimit is the memory above which the kernel ends the process, or 0 if that is not known. GOMEMLIMIT is only a target.
-func hardMemoryLimit(root string) int64 {
-	container, machine := cgroupLimit(root), machineMemory(root)
+func hardMemoryLimit(container, machine int64) int64 {
 	if container == 0 || machine == 0 {
 		return max(container, machine)
 	}
@@ -60,47 +59,17 @@ func collectLessOften() {
 	}
 }
 
-// cgroupLimit is the smallest memory limit of the control groups that the process is in,
-// of version 2 or 1, as seen from inside a container or not. 0 means none.
-func cgroupLimit(root string) int64 {
-	least := int64(0)
-	look := func(dir, file, group string) {
-		for {
-			// "max" does not parse; version 1 writes a huge number instead.
-			n, err := readNumber(filepath.Join(root, "sys/fs/cgroup", dir, group, file))
-			if err == nil && n > 0 && n < math.MaxInt64/4 && (least == 0 || n < least) {
-				least = n
-			}
-			if group == "/" {
-				return
-			}
-			group = path.Dir(group)
-		}
-	}
-	groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup")) // without it, what is mounted is ours
-	for line := range strings.Lines(string(groups) + "0::/\n0:memory:/\n") {
-		// number:controllers:path
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		switch {
-		case len(parts) < 3:
-		case parts[1] == "":
-			look("", "memory.max", path.Clean("/"+parts[2]))
-		case parts[1] == "memory":
-			look("memory", "memory.limit_in_bytes", path.Clean("/"+parts[2]))
-		}
-	}
-	return least
-}
-
-func readNumber(file string) (int64, error) {
-	data, err := os.ReadFile(file)
+// cgroupLimit is the smallest memory limit of the control groups that the process is in. 0 means none, or that none can be read.
+func cgroupLimit() int64 {
+	limit, err := memlimit.FromCgroup()
 	if err != nil {
-		return 0, err
+		return 0
 	}
-	return strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
+	return int64(min(limit, math.MaxInt64))
 }
 
-// machineMemory is what the machine has, 0 where that is not known.
+// machineMemory is what the machine has, 0 where that is not known. An LXC container shows its limit only in /proc/meminfo, so
+// memlimit.FromSystem, which asks the kernel, would return the memory of the host.
 func machineMemory(root string) int64 {
 	data, _ := os.ReadFile(filepath.Join(root, "proc/meminfo"))
 	for line := range strings.Lines(string(data)) {

@@ -3,46 +3,9 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
-	"testing/fstest"
 )
-
-func TestCgroupLimit(t *testing.T) {
-	for name, tc := range map[string]struct {
-		files map[string]string
-		want  int64
-	}{
-		"version 2":           {map[string]string{"sys/fs/cgroup/memory.max": "536870912\n"}, 536870912},
-		"version 2, no limit": {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 0},
-		"version 1":           {map[string]string{"sys/fs/cgroup/memory/memory.limit_in_bytes": "1073741824\n"}, 1073741824},
-		"version 1, no limit": {map[string]string{"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
-		"a service of systemd": {map[string]string{
-			"proc/self/cgroup": "0::/system.slice/gregor.service\n", "sys/fs/cgroup/system.slice/gregor.service/memory.max": "268435456\n",
-		}, 268435456},
-		"the group above has less": {map[string]string{
-			"proc/self/cgroup": "5:cpu:/a/b\n4:memory:/a/b\n0::/\n",
-			"sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "500\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes": "400\n",
-		}, 400},
-		"path of another namespace": {map[string]string{"proc/self/cgroup": "0::/../../x\n", "sys/fs/cgroup/memory.max": "300\n"}, 300},
-		"no control groups":         {map[string]string{"x": ""}, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			root := t.TempDir()
-			for file, content := range tc.files {
-				path := filepath.Join(root, file)
-				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-					t.Fatal(err)
-				}
-				if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if got := cgroupLimit(root); got != tc.want {
-				t.Fatalf("got %d, want %d", got, tc.want)
-			}
-		})
-	}
-}
 
 func TestMachineMemory(t *testing.T) {
 	root := t.TempDir()
@@ -62,14 +25,21 @@ func TestMachineMemory(t *testing.T) {
 
 func TestHardMemoryLimitIgnoresTheTarget(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "100")
-	for container, want := range map[string]int64{"max": 2048, "1000": 1000, "5000": 2048} {
-		root := t.TempDir()
-		files := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal: 2 kB\n")}, "sys/fs/cgroup/memory.max": {Data: []byte(container)}}
-		if err := os.CopyFS(root, files); err != nil {
-			t.Fatal(err)
+	for container, want := range map[int64]int64{0: 2048, 1000: 1000, 5000: 2048} {
+		if got := hardMemoryLimit(container, 2048); got != want {
+			t.Errorf("a container of %d bytes: got %d, want %d", container, got, want)
 		}
-		if got := hardMemoryLimit(root); got != want {
-			t.Errorf("memory.max=%s: got %d, want %d", container, got, want)
-		}
+	}
+}
+
+func TestCollectorStaysBelowTheContainersLimit(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	before := debug.SetMemoryLimit(-1)
+	defer debug.SetMemoryLimit(before)
+	if got := limitMemory(0, 64<<30); got != (memoryLimits{process: 64 << 30}) || debug.SetMemoryLimit(-1) != before {
+		t.Errorf("without a container: %+v", got)
+	}
+	if got := limitMemory(10<<30, 64<<30); got != (memoryLimits{process: 10 << 30, collector: 9 << 30}) || debug.SetMemoryLimit(-1) != 9<<30 {
+		t.Errorf("in a container of 10 GiB: %+v", got)
 	}
 }

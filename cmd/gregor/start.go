@@ -78,7 +78,8 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	}
 	cluster, ignored := askedClusterID(os.Environ())
 	logWarnings(log, append(warnings, ignored...))
-	memory := limitMemory("/")
+	container, machine := cgroupLimit(), machineMemory("/")
+	memory := limitMemory(container, machine)
 	if memory.collector > 0 {
 		log.Debug().Int64("bytes", memory.collector).Msg("memory limit taken from the control group")
 	}
@@ -98,7 +99,7 @@ func runStart(ctx context.Context, logTo io.Writer, file string, overrides []str
 	context.AfterFunc(ctx, stop)
 	n, err := node.Start(ctx, node.Options{
 		Config: values, Log: log, LogLevel: gate, ClusterID: cluster, FirstUsers: users,
-		Version: buildVersion(), MemoryLimit: memory.process, HardMemoryLimit: hardMemoryLimit("/"),
+		Version: buildVersion(), MemoryLimit: memory.process, HardMemoryLimit: hardMemoryLimit(container, machine),
 	})
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		log.Info().Msg("stopped before it was ready")

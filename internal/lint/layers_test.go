@@ -75,17 +75,18 @@ var layers = map[string]layer{
 		ours: []string{"schema/schemacheck", "auth", "protocol", "broker/access", "broker/webaccess", "coordinator/runtime", "metadata", "schema/registry", "schema/decode"}, third: []string{kerr, zerolog},
 	},
 	"schema/registry":   {},
-	"schema/avro":       {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal"}, third: []string{twmbAvro}},
+	"schema/avro":       {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal", "schema/internal/jsontree"}, third: []string{twmbAvro}},
 	"broker/access":     {ours: []string{"auth", "config", "internal/apiname", "metadata"}, third: []string{zerolog}},
 	"broker/webaccess":  {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}},
 	"console/curves":    {},
 	"broker/lag":        {ours: []string{"metadata", "protocol", "replication", "storage"}},
 	"schema/decimal":    {},
 	"schema/decode":     {ours: []string{"schema/registry"}},
-	"schema/jsonschema": {ours: []string{"schema/schemacheck", "schema/registry", "schema/jsonschema/internal/jsoncheck"}, third: []string{santhosh, xtext}},
+	"schema/jsonschema": {ours: []string{"schema/schemacheck", "schema/registry", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}, third: []string{santhosh, xtext}},
 	"schema/protobuf":   {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal"}, third: []string{protocompile, protobuf}},
 
 	// Schema validation.
+	"schema/internal/jsontree":             {},
 	"schema/schemacheck":                   {third: []string{jsontext}},
 	"schema/jsonschema/internal/jsoncheck": {ours: []string{"schema/schemacheck"}, third: []string{santhosh, jsontext}},
 	"schema/validation": {
@@ -329,7 +330,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck"}
+var pure = []string{"auth", "internal/compaction", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -20,7 +21,7 @@ type Schema struct {
 	canonical, normalized string
 	model                 model
 	// text and refs are what it was parsed from.
-	text *value
+	text *jsontree.Value
 	refs types
 	// layout says how payloads are read and written.
 	layout func() *layout

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // mostSteps bounds the check of a schema's defaults, and the comparison of two schemas.
@@ -20,7 +22,7 @@ type defaultCheck struct {
 }
 
 func (c *defaultCheck) field(f *recordField) bool {
-	if text := f.defaultValue.text(); text != "" && (f.of.kind == "float" || f.of.kind == "double") {
+	if text := f.defaultValue.Text(); text != "" && (f.of.kind == "float" || f.of.kind == "double") {
 		return isNonFinite(text) || isNumber(text)
 	}
 	return c.fits(f.of, f.defaultValue)
@@ -36,7 +38,7 @@ func isNumber(text string) bool {
 	return err == nil && json.Valid([]byte(text))
 }
 
-func (c *defaultCheck) fits(t *dataType, v *value) bool {
+func (c *defaultCheck) fits(t *dataType, v *jsontree.Value) bool {
 	if c.steps++; v == nil || c.steps > mostSteps || c.depth > 2*deepest {
 		return false
 	}
@@ -52,21 +54,21 @@ func (c *defaultCheck) fits(t *dataType, v *value) bool {
 		}
 		return false
 	case "array":
-		return v.array && !slices.ContainsFunc(v.items, func(item *value) bool { return !c.fits(t.element, item) })
+		return v.Array && !slices.ContainsFunc(v.Items, func(item *jsontree.Value) bool { return !c.fits(t.element, item) })
 	case "map":
-		return v.object && !slices.ContainsFunc(v.members, func(m member) bool { return !c.fits(t.element, m.value) })
+		return v.Object && !slices.ContainsFunc(v.Members, func(m jsontree.Member) bool { return !c.fits(t.element, m.Value) })
 	case "record":
-		return v.object && c.fitsRecord(t, v)
+		return v.Object && c.fitsRecord(t, v)
 	}
 	return c.fitsScalar(t, v)
 }
 
-func (c *defaultCheck) fitsRecord(t *dataType, v *value) bool {
-	given := make(map[string]*value, len(v.members))
-	for _, m := range v.members {
-		given[m.name] = m.value
+func (c *defaultCheck) fitsRecord(t *dataType, v *jsontree.Value) bool {
+	given := make(map[string]*jsontree.Value, len(v.Members))
+	for _, m := range v.Members {
+		given[m.Name] = m.Value
 	}
-	c.steps += len(v.members) + len(t.fields)
+	c.steps += len(v.Members) + len(t.fields)
 	return !slices.ContainsFunc(t.fields, func(f *recordField) bool {
 		member := given[cmp.Or(c.renamed[f], f.name)]
 		if member == nil {
@@ -76,8 +78,8 @@ func (c *defaultCheck) fitsRecord(t *dataType, v *value) bool {
 	})
 }
 
-func (c *defaultCheck) fitsScalar(t *dataType, v *value) bool {
-	switch s := v.scalar.(type) {
+func (c *defaultCheck) fitsScalar(t *dataType, v *jsontree.Value) bool {
+	switch s := v.Scalar.(type) {
 	case bool:
 		return t.kind == "boolean"
 	case string:
@@ -87,5 +89,5 @@ func (c *defaultCheck) fitsScalar(t *dataType, v *value) bool {
 		n, err := s.Int64()
 		return t.kind == "float" || t.kind == "double" || err == nil && (t.kind == "long" || t.kind == "int" && int64(int32(n)) == n)
 	}
-	return t.kind == "null" && v.isNull()
+	return t.kind == "null" && v.IsNull()
 }

@@ -3,6 +3,8 @@ package avro
 import (
 	"cmp"
 	"math"
+
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // logicalType is what a value means beyond its type. It is zero for one that readers ignore, which is
@@ -20,8 +22,8 @@ var annotated = map[string]string{
 }
 
 // logicalTypeOf reads the attributes of a primitive type or a fixed.
-func logicalTypeOf(v *value) logicalType {
-	l := layout{kind: v.get("type").text(), size: attributeNumber(v.get("size"))}
+func logicalTypeOf(v *jsontree.Value) logicalType {
+	l := layout{kind: v.Get("type").Text(), size: attributeNumber(v.Get("size"))}
 	l.annotate(v)
 	switch {
 	case l.isDecimal():
@@ -32,9 +34,9 @@ func logicalTypeOf(v *value) logicalType {
 	return logicalType{}
 }
 
-func decimalOf(l *layout, v *value) logicalType {
+func decimalOf(l *layout, v *jsontree.Value) logicalType {
 	// Connect's converter also reads the decimals that Avro calls invalid.
-	if v.get("connect.parameters").get("scale") != nil {
+	if v.Get("connect.parameters").Get("scale") != nil {
 		return logicalType{l.meaning, l.scale}
 	}
 	if l.precision <= 0 || l.scale < 0 || l.kind == "fixed" && float64(l.precision) > math.Log10(2)*(8*float64(l.size)-1) {

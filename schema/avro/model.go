@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
+
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // longestName bounds the full name of a type, which each use of the type repeats.
@@ -33,7 +35,7 @@ type recordField struct {
 	name         string
 	aliases      []string
 	of           *dataType
-	defaultValue *value
+	defaultValue *jsontree.Value
 }
 
 func (t *dataType) isNamed() bool { return t.name.short != "" }
@@ -44,7 +46,7 @@ func (t *dataType) String() string { return strings.TrimSpace(t.kind + " " + t.n
 type modeler struct {
 	defined types
 	built   map[string]*dataType
-	visited map[*value]*dataType
+	visited map[*jsontree.Value]*dataType
 	// withDefault are the fields whose defaults can be checked once all types are complete.
 	withDefault []*recordField
 	depth       int
@@ -52,37 +54,37 @@ type modeler struct {
 	flaw error
 }
 
-func (m *modeler) build(v *value, space string) (*dataType, error) {
+func (m *modeler) build(v *jsontree.Value, space string) (*dataType, error) {
 	if m.depth++; m.depth > 2*deepest {
 		return nil, errDeep
 	}
 	defer func() { m.depth-- }()
-	switch kind := v.get("type").text(); {
+	switch kind := v.Get("type").Text(); {
 	case v == nil:
 		return nil, errors.New(`"type", "items" or "values" is missing`)
-	case v.array:
+	case v.Array:
 		return m.union(v, space)
-	case !v.object:
+	case !v.Object:
 		return m.lookUp(v, space)
 	case kind == "record" || kind == "error" || kind == "enum" || kind == "fixed":
 		return m.define(v, space)
 	case kind == "array":
-		element, err := m.build(v.get("items"), space)
+		element, err := m.build(v.Get("items"), space)
 		return &dataType{kind: kind, element: element}, err
 	case kind == "map":
-		element, err := m.build(v.get("values"), space)
+		element, err := m.build(v.Get("values"), space)
 		return &dataType{kind: kind, element: element}, err
 	case kind == "":
-		return nil, fmt.Errorf(`"type" is not the name of a type in %.100s`, v.append(nil))
+		return nil, fmt.Errorf(`"type" is not the name of a type in %.100s`, appendJSON(nil, v))
 	case slices.Contains(primitives, kind):
 		return &dataType{kind: kind, logical: logicalTypeOf(v)}, nil
 	}
-	return m.lookUp(v.get("type"), space)
+	return m.lookUp(v.Get("type"), space)
 }
 
-func (m *modeler) union(v *value, space string) (*dataType, error) {
+func (m *modeler) union(v *jsontree.Value, space string) (*dataType, error) {
 	t := &dataType{kind: "union"}
-	for _, item := range v.items {
+	for _, item := range v.Items {
 		branch, err := m.build(item, space)
 		if err != nil {
 			return nil, err
@@ -92,10 +94,10 @@ func (m *modeler) union(v *value, space string) (*dataType, error) {
 	return t, nil
 }
 
-func (m *modeler) lookUp(v *value, space string) (*dataType, error) {
-	text := v.text()
+func (m *modeler) lookUp(v *jsontree.Value, space string) (*dataType, error) {
+	text := v.Text()
 	if text == "" {
-		return nil, fmt.Errorf("%.100s is no type", v.append(nil))
+		return nil, fmt.Errorf("%.100s is no type", appendJSON(nil, v))
 	}
 	if slices.Contains(primitives, text) {
 		return &dataType{kind: text}, nil
@@ -112,11 +114,11 @@ func (m *modeler) lookUp(v *value, space string) (*dataType, error) {
 }
 
 // define builds a named type. Generated schemas repeat definitions, which is fine if they agree.
-func (m *modeler) define(v *value, space string) (*dataType, error) {
+func (m *modeler) define(v *jsontree.Value, space string) (*dataType, error) {
 	if t := m.visited[v]; t != nil {
 		return t, nil
 	}
-	t := &dataType{kind: v.get("type").text(), name: nameOf(v, space)}
+	t := &dataType{kind: v.Get("type").Text(), name: nameOf(v, space)}
 	if !t.isNamed() {
 		return nil, fmt.Errorf("a %s has no name", t.kind)
 	}
@@ -136,36 +138,36 @@ func (m *modeler) define(v *value, space string) (*dataType, error) {
 	return m.built[full], m.fill(t, v)
 }
 
-func (m *modeler) fill(t *dataType, v *value) error {
+func (m *modeler) fill(t *dataType, v *jsontree.Value) error {
 	switch t.kind {
 	case "fixed":
-		if v.get("size") == nil {
+		if v.Get("size") == nil {
 			return fmt.Errorf("%.100s has no size", t)
 		}
-		t.size = strings.Trim(string(v.get("size").append(nil)), `"`)
+		t.size = strings.Trim(string(appendJSON(nil, v.Get("size"))), `"`)
 		t.logical = logicalTypeOf(v)
-		if v.get("size").text() != "" {
+		if v.Get("size").Text() != "" {
 			m.note(fmt.Errorf("the size of %.100s is a string", t))
 		}
 		return nil
 	case "enum":
-		if v.get("symbols") == nil {
+		if v.Get("symbols") == nil {
 			return fmt.Errorf("%.100s has no symbols", t)
 		}
 		symbols, err := textsOf(v, "symbols")
 		m.checkNames(symbols...)
-		t.symbols, t.hasFallback = map[string]int{}, v.get("default").text() != ""
+		t.symbols, t.hasFallback = map[string]int{}, v.Get("default").Text() != ""
 		for i, symbol := range symbols {
 			t.symbols[symbol] = i
 		}
 		return err
 	}
 	t.kind, t.byName = "record", map[string]*recordField{}
-	fields := v.get("fields")
-	if fields == nil || !fields.array {
+	fields := v.Get("fields")
+	if fields == nil || !fields.Array {
 		return fmt.Errorf("%.100s has no list of fields", t)
 	}
-	for _, f := range fields.items {
+	for _, f := range fields.Items {
 		if err := m.addField(t, f); err != nil {
 			return err
 		}
@@ -173,9 +175,9 @@ func (m *modeler) fill(t *dataType, v *value) error {
 	return nil
 }
 
-func (m *modeler) addField(record *dataType, v *value) (err error) {
-	f := &recordField{name: v.get("name").text(), defaultValue: v.get("default")}
-	if f.name == "" || v.get("type") == nil {
+func (m *modeler) addField(record *dataType, v *jsontree.Value) (err error) {
+	f := &recordField{name: v.Get("name").Text(), defaultValue: v.Get("default")}
+	if f.name == "" || v.Get("type") == nil {
 		return fmt.Errorf("field %d of %.100s needs a name and a type", len(record.fields)+1, record)
 	}
 	m.checkNames(f.name)
@@ -186,7 +188,7 @@ func (m *modeler) addField(record *dataType, v *value) (err error) {
 		m.withDefault = append(m.withDefault, f)
 	}
 	record.fields, record.byName[f.name] = append(record.fields, f), f
-	f.of, err = m.build(v.get("type"), record.name.space)
+	f.of, err = m.build(v.Get("type"), record.name.space)
 	return err
 }
 
@@ -205,18 +207,13 @@ func (m *modeler) note(flaw error) {
 }
 
 // textsOf reads an attribute that is a list of strings, if it is there.
-func textsOf(v *value, attribute string) (all []string, err error) {
-	list := v.get(attribute)
-	if list == nil || list.isNull() {
+func textsOf(v *jsontree.Value, attribute string) (all []string, err error) {
+	list := v.Get(attribute)
+	if list == nil || list.IsNull() {
 		return nil, nil
 	}
-	for _, item := range list.items {
-		if text, ok := item.scalar.(string); ok {
-			all = append(all, text)
-		}
-	}
-	if !list.array || len(all) != len(list.items) {
-		return nil, fmt.Errorf("the %s of %.100q are not a list of strings", attribute, v.get("name").text())
+	if all = list.Texts(); !list.Array || len(all) != len(list.Items) {
+		return nil, fmt.Errorf("the %s of %.100q are not a list of strings", attribute, v.Get("name").Text())
 	}
 	return all, nil
 }
@@ -229,8 +226,8 @@ type model struct {
 }
 
 // buildModel checks a schema together with the definitions of those that it refers to.
-func buildModel(tree *value, referred []definition) (model, error) {
-	m := &modeler{defined: types{}, built: map[string]*dataType{}, visited: map[*value]*dataType{}}
+func buildModel(tree *jsontree.Value, referred []definition) (model, error) {
+	m := &modeler{defined: types{}, built: map[string]*dataType{}, visited: map[*jsontree.Value]*dataType{}}
 	all := appendDefinitions(slices.Clip(referred), tree, "")
 	for _, d := range all {
 		full := d.fullName()
@@ -249,7 +246,7 @@ func buildModel(tree *value, referred []definition) (model, error) {
 	check := defaultCheck{}
 	for _, f := range m.withDefault {
 		if m.flaw == nil && !check.field(f) {
-			m.note(fmt.Errorf("invalid default for field %.100q: %.100s is no %.100s", f.name, f.defaultValue.append(nil), f.of))
+			m.note(fmt.Errorf("invalid default for field %.100q: %.100s is no %.100s", f.name, appendJSON(nil, f.defaultValue), f.of))
 		}
 	}
 	return model{root, m.withDefault, m.flaw}, nil

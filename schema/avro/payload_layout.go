@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // layout says how the values of one type lie in a payload, and what they mean.
@@ -30,7 +32,7 @@ type layout struct {
 type fieldLayout struct {
 	name         string
 	of           *layout
-	defaultValue *value
+	defaultValue *jsontree.Value
 }
 
 // layouts builds each named type once, which lets a type contain itself.
@@ -39,36 +41,36 @@ type layouts struct {
 	built     map[string]*layout
 }
 
-func layoutOf(schema *value, refs types) *layout {
+func layoutOf(schema *jsontree.Value, refs types) *layout {
 	all := layouts{own: types{}, refs: refs, built: map[string]*layout{}}
 	all.own.collect(schema, "")
 	return all.build(schema, "")
 }
 
-func (all layouts) build(v *value, space string) *layout {
+func (all layouts) build(v *jsontree.Value, space string) *layout {
 	switch {
-	case v.array:
+	case v.Array:
 		l := &layout{kind: "union", name: "union"}
-		for _, branch := range v.items {
+		for _, branch := range v.Items {
 			l.branches = append(l.branches, all.build(branch, space))
 		}
 		return l
-	case !v.object:
-		return all.byName(v.text(), space)
+	case !v.Object:
+		return all.byName(v.Text(), space)
 	}
-	kind := v.get("type").text()
+	kind := v.Get("type").Text()
 	l := &layout{kind: kind, name: kind}
 	l.annotate(v)
 	switch kind {
 	case "record", "error", "enum", "fixed":
 		return all.define(l, v, nameOf(v, space))
 	case "array":
-		l.element = all.build(v.get("items"), space)
+		l.element = all.build(v.Get("items"), space)
 	case "map":
-		l.element = all.build(v.get("values"), space)
+		l.element = all.build(v.Get("values"), space)
 	default:
 		if !slices.Contains(primitives, kind) {
-			return all.build(v.get("type"), space)
+			return all.build(v.Get("type"), space)
 		}
 	}
 	return l
@@ -85,7 +87,7 @@ func (all layouts) byName(text, space string) *layout {
 	return &layout{kind: text, name: text}
 }
 
-func (all layouts) define(l *layout, v *value, n name) *layout {
+func (all layouts) define(l *layout, v *jsontree.Value, n name) *layout {
 	if built := all.built[n.full()]; built != nil {
 		return built
 	}
@@ -93,25 +95,25 @@ func (all layouts) define(l *layout, v *value, n name) *layout {
 	all.built[l.name] = l
 	switch l.kind {
 	case "fixed":
-		l.size = max(0, attributeNumber(v.get("size")))
+		l.size = max(0, attributeNumber(v.Get("size")))
 	case "enum":
-		for _, symbol := range v.get("symbols").items {
-			l.symbols = append(l.symbols, symbol.text())
+		for _, symbol := range v.Get("symbols").Items {
+			l.symbols = append(l.symbols, symbol.Text())
 		}
 	default:
 		l.kind = "record"
-		for _, f := range v.get("fields").items {
-			l.fields = append(l.fields, fieldLayout{f.get("name").text(), all.build(f.get("type"), n.space), f.get("default")})
+		for _, f := range v.Get("fields").Items {
+			l.fields = append(l.fields, fieldLayout{f.Get("name").Text(), all.build(f.Get("type"), n.space), f.Get("default")})
 		}
 	}
 	return l
 }
 
-func (l *layout) annotate(v *value) {
-	l.meaning = cmp.Or(v.get("logicalType").text(), v.get("connect.name").text())
-	l.precision, l.scale = attributeNumber(v.get("precision")), attributeNumber(v.get("scale"))
+func (l *layout) annotate(v *jsontree.Value) {
+	l.meaning = cmp.Or(v.Get("logicalType").Text(), v.Get("connect.name").Text())
+	l.precision, l.scale = attributeNumber(v.Get("precision")), attributeNumber(v.Get("scale"))
 	if l.meaning == "org.apache.kafka.connect.data.Decimal" {
-		l.meaning, l.scale = "decimal", attributeNumber(v.get("connect.parameters").get("scale"))
+		l.meaning, l.scale = "decimal", attributeNumber(v.Get("connect.parameters").Get("scale"))
 	}
 	if l.scale > l.precision {
 		l.precision = 0 // Oracle's NUMBER comes with scale 127 and a precision that means nothing.
@@ -119,11 +121,11 @@ func (l *layout) annotate(v *value) {
 }
 
 // attributeNumber reads a number that may stand in quotes. Anything else is 0.
-func attributeNumber(v *value) int {
+func attributeNumber(v *jsontree.Value) int {
 	if v == nil {
 		return 0
 	}
-	n, _ := strconv.ParseInt(strings.Trim(string(v.append(nil)), `"`), 10, 31)
+	n, _ := strconv.ParseInt(strings.Trim(string(appendJSON(nil, v)), `"`), 10, 31)
 	return int(n)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decimal"
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -101,10 +102,10 @@ func (w *payloadWriter) sized(b string) {
 	w.out = append(w.out, b...)
 }
 
-func (w *payloadWriter) value(l *layout, v *value) error {
+func (w *payloadWriter) value(l *layout, v *jsontree.Value) error {
 	const bytesPerStep = 64
-	number, _ := v.scalar.(json.Number)
-	w.steps += 1 + len(v.members) + (len(v.text())+len(number)+len(l.symbols)+len(l.branches))/bytesPerStep
+	number, _ := v.Scalar.(json.Number)
+	w.steps += 1 + len(v.Members) + (len(v.Text())+len(number)+len(l.symbols)+len(l.branches))/bytesPerStep
 	w.depth++
 	defer func() { w.depth-- }()
 	switch {
@@ -118,14 +119,14 @@ func (w *payloadWriter) value(l *layout, v *value) error {
 		return w.limit
 	case l.kind == "union":
 		return w.union(l, v)
-	case l.kind == "record" && v.object:
+	case l.kind == "record" && v.Object:
 		return w.record(l, v)
-	case l.kind == "array" && v.array, l.kind == "map" && v.object:
+	case l.kind == "array" && v.Array, l.kind == "map" && v.Object:
 		return w.block(l, v)
-	case v.object || v.array:
+	case v.Object || v.Array:
 		return l.expected()
 	}
-	return w.scalar(l, v.scalar)
+	return w.scalar(l, v.Scalar)
 }
 
 func (w *payloadWriter) scalar(l *layout, scalar any) error {
@@ -282,10 +283,10 @@ func (w *payloadWriter) textAsBytes(l *layout, text string) error {
 	return w.bytes(l, b)
 }
 
-func (w *payloadWriter) record(l *layout, v *value) error {
-	given := make(map[string]*value, len(v.members))
-	for _, m := range v.members {
-		given[m.name] = m.value
+func (w *payloadWriter) record(l *layout, v *jsontree.Value) error {
+	given := make(map[string]*jsontree.Value, len(v.Members))
+	for _, m := range v.Members {
+		given[m.Name] = m.Value
 	}
 	for _, f := range l.fields {
 		if err := w.field(f, given[f.name]); err != nil {
@@ -293,15 +294,15 @@ func (w *payloadWriter) record(l *layout, v *value) error {
 		}
 		delete(given, f.name)
 	}
-	for _, m := range v.members {
-		if given[m.name] != nil && !w.inDefault {
-			return misfitAt("."+m.name, errors.New(l.name+" has no such field"))
+	for _, m := range v.Members {
+		if given[m.Name] != nil && !w.inDefault {
+			return misfitAt("."+m.Name, errors.New(l.name+" has no such field"))
 		}
 	}
 	return nil
 }
 
-func (w *payloadWriter) field(f fieldLayout, given *value) error {
+func (w *payloadWriter) field(f fieldLayout, given *jsontree.Value) error {
 	switch {
 	case given != nil:
 		return w.value(f.of, given)
@@ -314,19 +315,19 @@ func (w *payloadWriter) field(f fieldLayout, given *value) error {
 }
 
 // block writes the elements of an array or a map.
-func (w *payloadWriter) block(l *layout, v *value) error {
-	if count := len(v.items) + len(v.members); count > 0 {
+func (w *payloadWriter) block(l *layout, v *jsontree.Value) error {
+	if count := len(v.Items) + len(v.Members); count > 0 {
 		w.long(count)
 	}
-	for i, item := range v.items {
+	for i, item := range v.Items {
 		if err := w.value(l.element, item); err != nil {
 			return misfitAt("["+strconv.Itoa(i)+"]", err)
 		}
 	}
-	for _, m := range v.members {
-		w.sized(m.name)
-		if err := w.value(l.element, m.value); err != nil {
-			return misfitAt("."+m.name, err)
+	for _, m := range v.Members {
+		w.sized(m.Name)
+		if err := w.value(l.element, m.Value); err != nil {
+			return misfitAt("."+m.Name, err)
 		}
 	}
 	w.long(0)
@@ -334,7 +335,7 @@ func (w *payloadWriter) block(l *layout, v *value) error {
 }
 
 // union prefers a branch that takes the value as it is spelled, so that 12.0 is a double even if a long comes first.
-func (w *payloadWriter) union(l *layout, v *value) error {
+func (w *payloadWriter) union(l *layout, v *jsontree.Value) error {
 	if w.exact {
 		return w.branch(l, v)
 	}
@@ -348,10 +349,10 @@ func (w *payloadWriter) union(l *layout, v *value) error {
 }
 
 // branch writes the branch that the value names, or else the first one that it fits. If it fails, it has written nothing.
-func (w *payloadWriter) branch(l *layout, v *value) error {
+func (w *payloadWriter) branch(l *layout, v *jsontree.Value) error {
 	start, warning := len(w.out), w.warning
 	var first error
-	fits := func(branch int, v *value) bool {
+	fits := func(branch int, v *jsontree.Value) bool {
 		w.long(branch)
 		err := w.value(l.branches[branch], v)
 		if err != nil {
@@ -362,12 +363,12 @@ func (w *payloadWriter) branch(l *layout, v *value) error {
 		}
 		return err == nil
 	}
-	if len(v.members) == 1 && !w.inDefault {
-		named := slices.IndexFunc(l.branches, func(b *layout) bool { return b.name == v.members[0].name })
-		if text, quoted := v.members[0].value.scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && mayBeBytes(text) {
+	if len(v.Members) == 1 && !w.inDefault {
+		named := slices.IndexFunc(l.branches, func(b *layout) bool { return b.name == v.Members[0].Name })
+		if text, quoted := v.Members[0].Value.Scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && mayBeBytes(text) {
 			return fmt.Errorf("the decimal %.40q is ambiguous: %s", text, decimalAdvice)
 		}
-		if named >= 0 && fits(named, v.members[0].value) {
+		if named >= 0 && fits(named, v.Members[0].Value) {
 			return nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -12,41 +13,41 @@ type types map[string]definition
 
 // definition is where a type is defined, with the namespace around it.
 type definition struct {
-	at    *value
+	at    *jsontree.Value
 	space string
 }
 
 func (d definition) fullName() string { return nameOf(d.at, d.space).full() }
 
 // collect notes the types that a schema defines.
-func (t types) collect(v *value, space string) {
+func (t types) collect(v *jsontree.Value, space string) {
 	for _, d := range appendDefinitions(nil, v, space) {
 		t[d.fullName()] = d
 	}
 }
 
 // appendDefinitions adds those of a schema in the order of its text.
-func appendDefinitions(all []definition, v *value, space string) []definition {
+func appendDefinitions(all []definition, v *jsontree.Value, space string) []definition {
 	if v == nil {
 		return all
 	}
-	for _, branch := range v.items {
+	for _, branch := range v.Items {
 		all = appendDefinitions(all, branch, space)
 	}
-	switch v.get("type").text() {
+	switch v.Get("type").Text() {
 	case "enum", "fixed":
 		return append(all, definition{v, space})
 	case "record", "error":
 		all = append(all, definition{v, space})
-		if fields, inside := v.get("fields"), nameOf(v, space).space; fields != nil {
-			for _, f := range fields.items {
-				all = appendDefinitions(all, f.get("type"), inside)
+		if fields, inside := v.Get("fields"), nameOf(v, space).space; fields != nil {
+			for _, f := range fields.Items {
+				all = appendDefinitions(all, f.Get("type"), inside)
 			}
 		}
 	case "array":
-		return appendDefinitions(all, v.get("items"), space)
+		return appendDefinitions(all, v.Get("items"), space)
 	case "map":
-		return appendDefinitions(all, v.get("values"), space)
+		return appendDefinitions(all, v.Get("values"), space)
 	}
 	return all
 }
@@ -84,11 +85,11 @@ func aliasName(text, space string) name {
 	return name{space, strings.TrimPrefix(text, ".")}
 }
 
-func nameOf(v *value, space string) name {
-	if own := v.get("namespace"); own != nil {
-		space = own.text()
+func nameOf(v *jsontree.Value, space string) name {
+	if own := v.Get("namespace"); own != nil {
+		space = own.Text()
 	}
-	return parseName(v.get("name").text(), space)
+	return parseName(v.Get("name").Text(), space)
 }
 
 // style is what a schema is written for.
@@ -113,7 +114,7 @@ type writer struct {
 }
 
 // write writes a schema that [buildModel] has accepted.
-func write(v *value, refs types, s style) string {
+func write(v *jsontree.Value, refs types, s style) string {
 	w := &writer{style: s, refs: refs, own: types{}, done: map[string]bool{}}
 	w.own.collect(v, "")
 	w.schema(v, "")
@@ -141,21 +142,21 @@ func (w *writer) textAttribute(name, text string) {
 
 var primitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-func (w *writer) schema(v *value, space string) {
+func (w *writer) schema(v *jsontree.Value, space string) {
 	switch {
-	case v.array:
+	case v.Array:
 		w.raw("[")
-		for i, branch := range v.items {
+		for i, branch := range v.Items {
 			if i > 0 {
 				w.raw(",")
 			}
 			w.schema(branch, space)
 		}
 		w.raw("]")
-	case v.object:
+	case v.Object:
 		w.object(v, space)
 	default:
-		w.reference(v.text(), space)
+		w.reference(v.Text(), space)
 	}
 }
 
@@ -203,16 +204,16 @@ var (
 	reservedField = []string{"default", "doc", "name", "order", "type", "aliases"}
 )
 
-func (w *writer) object(v *value, space string) {
-	kind := v.get("type")
-	switch text := kind.text(); text {
+func (w *writer) object(v *jsontree.Value, space string) {
+	kind := v.Get("type")
+	switch text := kind.Text(); text {
 	case "record", "error", "enum", "fixed":
 		w.named(v, nameOf(v, space), space)
 	case "array", "map":
 		w.raw(`{"type":"` + text + `"`)
 		inner := map[string]string{"array": "items", "map": "values"}[text]
 		w.attribute(inner)
-		w.schema(v.get(inner), space)
+		w.schema(v.Get(inner), space)
 		w.properties(v, reserved)
 		w.raw("}")
 	default:
@@ -233,13 +234,13 @@ func (w *writer) object(v *value, space string) {
 }
 
 // named writes the definition of a type.
-func (w *writer) named(v *value, n name, space string) {
+func (w *writer) named(v *jsontree.Value, n name, space string) {
 	if w.done[n.full()] || w.shallow && len(w.done) > 0 {
 		w.typeName(n, space)
 		return
 	}
 	w.done[n.full()] = true
-	kind := v.get("type").text()
+	kind := v.Get("type").Text()
 	w.raw(`{"type":"` + kind + `"`)
 	if w.normal {
 		w.textAttribute("name", n.full())
@@ -255,52 +256,52 @@ func (w *writer) named(v *value, n name, space string) {
 	case "enum":
 		others = reservedEnum
 		w.attribute("symbols")
-		w.b = v.get("symbols").append(w.b)
-		if d := v.get("default"); d != nil && !d.isNull() {
+		w.b = appendJSON(w.b, v.Get("symbols"))
+		if d := v.Get("default"); d != nil && !d.IsNull() {
 			w.attribute("default")
-			w.b = d.append(w.b)
+			w.b = appendJSON(w.b, d)
 		}
 	case "fixed":
 		w.attribute("size")
-		w.b = v.get("size").append(w.b)
+		w.b = appendJSON(w.b, v.Get("size"))
 	default:
-		w.fields(v.get("fields"), n.space)
+		w.fields(v.Get("fields"), n.space)
 	}
 	w.properties(v, others)
 	w.aliases(v, n.space)
 	w.raw("}")
 }
 
-func (w *writer) doc(v *value) {
-	if doc := v.get("doc"); doc != nil && !w.terse {
-		if text, ok := doc.scalar.(string); ok {
+func (w *writer) doc(v *jsontree.Value) {
+	if doc := v.Get("doc"); doc != nil && !w.terse {
+		if text, ok := doc.Scalar.(string); ok {
 			w.textAttribute("doc", text)
 		}
 	}
 }
 
-func (w *writer) fields(fields *value, space string) {
+func (w *writer) fields(fields *jsontree.Value, space string) {
 	w.attribute("fields")
 	w.raw("[")
-	for i, f := range fields.items {
+	for i, f := range fields.Items {
 		if i > 0 {
 			w.raw(",")
 		}
 		w.raw(`{"name":`)
-		w.b = registry.AppendText(w.b, f.get("name").text())
+		w.b = registry.AppendText(w.b, f.Get("name").Text())
 		w.attribute("type")
-		w.schema(f.get("type"), space)
+		w.schema(f.Get("type"), space)
 		w.doc(f)
-		if d := f.get("default"); d != nil && !w.bare {
+		if d := f.Get("default"); d != nil && !w.bare {
 			w.attribute("default")
 			w.data(d)
 		}
-		if order := f.get("order").text(); order != "" && !strings.EqualFold(order, "ascending") {
+		if order := f.Get("order").Text(); order != "" && !strings.EqualFold(order, "ascending") {
 			w.textAttribute("order", strings.ToLower(order))
 		}
-		if aliases := f.get("aliases"); aliases != nil && len(aliases.items) > 0 && !w.terse {
+		if aliases := f.Get("aliases"); aliases != nil && len(aliases.Items) > 0 && !w.terse {
 			w.attribute("aliases")
-			w.b = aliases.append(w.b)
+			w.b = appendJSON(w.b, aliases)
 		}
 		w.properties(f, reservedField)
 		w.raw("}")
@@ -309,50 +310,50 @@ func (w *writer) fields(fields *value, space string) {
 }
 
 // aliases writes the other names of a type, seen from its namespace.
-func (w *writer) aliases(v *value, space string) {
-	aliases := v.get("aliases")
-	if aliases == nil || len(aliases.items) == 0 || w.terse {
+func (w *writer) aliases(v *jsontree.Value, space string) {
+	aliases := v.Get("aliases")
+	if aliases == nil || len(aliases.Items) == 0 || w.terse {
 		return
 	}
 	w.attribute("aliases")
 	w.raw("[")
-	for i, a := range aliases.items {
+	for i, a := range aliases.Items {
 		if i > 0 {
 			w.raw(",")
 		}
-		w.typeName(aliasName(a.text(), space), space)
+		w.typeName(aliasName(a.Text(), space), space)
 	}
 	w.raw("]")
 }
 
 // properties writes the attributes that Avro leaves to its users.
-func (w *writer) properties(v *value, but []string) {
+func (w *writer) properties(v *jsontree.Value, but []string) {
 	if w.bare {
 		return
 	}
 	last := map[string]int{} // the last of several with one name wins
-	for i, m := range v.members {
-		last[m.name] = i
+	for i, m := range v.Members {
+		last[m.Name] = i
 	}
-	var all []member
-	for i, m := range v.members {
-		if last[m.name] == i && !slices.Contains(but, m.name) {
+	var all []jsontree.Member
+	for i, m := range v.Members {
+		if last[m.Name] == i && !slices.Contains(but, m.Name) {
 			all = append(all, m)
 		}
 	}
 	if w.normal {
-		slices.SortFunc(all, func(a, b member) int { return strings.Compare(a.name, b.name) })
+		slices.SortFunc(all, func(a, b jsontree.Member) int { return strings.Compare(a.Name, b.Name) })
 	}
 	for _, m := range all {
-		w.attribute(m.name)
-		w.data(m.value)
+		w.attribute(m.Name)
+		w.data(m.Value)
 	}
 }
 
 // data writes a default or the value of a property.
-func (w *writer) data(v *value) {
+func (w *writer) data(v *jsontree.Value) {
 	if w.normal {
-		v = v.sorted()
+		v = v.Sorted()
 	}
-	w.b = v.append(w.b)
+	w.b = appendJSON(w.b, v)
 }

@@ -1,24 +1,22 @@
 package jsonschema
 
+import "github.com/gregor-broker/gregor/schema/internal/jsontree"
+
 // anchors counts the names that a $dynamicRef or $recursiveRef can mean.
 type anchors map[string]int
 
-func (a anchors) count(tree any, at role) {
-	switch tree := tree.(type) {
-	case *object:
-		if name, ok := tree.values["$dynamicAnchor"].(string); ok && at == keywords {
+func (a anchors) count(tree *jsontree.Value, at role) {
+	for _, m := range tree.Members {
+		if name, ok := m.Value.Scalar.(string); ok && at == keywords && m.Name == "$dynamicAnchor" {
 			a["#"+name]++
 		}
-		if tree.values["$recursiveAnchor"] == true && at == keywords {
+		if m.Value.IsTrue() && at == keywords && m.Name == "$recursiveAnchor" {
 			a[""]++
 		}
-		for name, value := range tree.values {
-			a.count(value, at.below(name))
-		}
-	case []any:
-		for _, value := range tree {
-			a.count(value, at)
-		}
+		a.count(m.Value, at.below(m.Name))
+	}
+	for _, item := range tree.Items {
+		a.count(item, at)
 	}
 }
 

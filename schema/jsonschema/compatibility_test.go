@@ -239,7 +239,7 @@ var samples = func() []any {
 		if err != nil {
 			panic(err)
 		}
-		all = append(all, plain(tree, data))
+		all = append(all, tree.Plain())
 	}
 	return all
 }()

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // dialects tell the draft from a part of a $schema. A dialect such as hyper-schema or OpenAPI's
@@ -35,12 +37,10 @@ func draftOf(dialect string) string {
 }
 
 // forCompiler is a whole schema in a draft that the compiler knows.
-func (l *loader) forCompiler(tree any) any {
-	out := plain(tree, keywords)
-	if root, ok := tree.(*object); ok {
-		if dialect, _ := root.values["$schema"].(string); strings.Contains(dialect, "draft-03") {
-			fromDraft3(tree, out, keywords)
-		}
+func (l *loader) forCompiler(tree *jsontree.Value) any {
+	out := plain(tree.Plain(), keywords)
+	if strings.Contains(tree.Get("$schema").Text(), "draft-03") {
+		fromDraft3(tree, out, keywords)
 	}
 	if l.obeysNullable {
 		obeyNullable(out, keywords)
@@ -51,36 +51,35 @@ func (l *loader) forCompiler(tree any) any {
 
 // fromDraft3 adds to the plain form of a tree what draft 4 says with other keywords. Without them, a
 // change that refuses old records would pass.
-func fromDraft3(tree, out any, at role) {
-	switch tree := tree.(type) {
+func fromDraft3(tree *jsontree.Value, out any, at role) {
+	switch out := out.(type) {
 	case []any:
-		if items, _ := out.([]any); len(items) == len(tree) {
-			for i := range tree {
-				fromDraft3(tree[i], items[i], at)
+		if len(out) == len(tree.Items) {
+			for i, item := range tree.Items {
+				fromDraft3(item, out[i], at)
 			}
 		}
-	case *object:
-		members, _ := out.(map[string]any)
-		for name, value := range members {
-			fromDraft3(tree.values[name], value, at.below(name))
+	case map[string]any:
+		for _, m := range tree.Members {
+			fromDraft3(m.Value, out[m.Name], at.below(m.Name))
 		}
-		if at == keywords && members != nil {
-			addRequired(tree, members)
-			renameKeywords(members)
-			rewriteForms(members)
+		if at == keywords {
+			addRequired(tree, out)
+			renameKeywords(out)
+			rewriteForms(out)
 		}
 	}
 }
 
-func addRequired(tree *object, members map[string]any) {
-	properties, ok := tree.values["properties"].(*object)
-	if !ok {
+func addRequired(tree *jsontree.Value, members map[string]any) {
+	properties := tree.Get("properties")
+	if properties == nil || !properties.Object {
 		return
 	}
 	required := asList(members["required"])
-	for _, name := range properties.names {
-		if p, ok := properties.values[name].(*object); ok && p.values["required"] == true {
-			required = append(required, name)
+	for _, p := range properties.Members {
+		if p.Value.Get("required").IsTrue() {
+			required = append(required, p.Name)
 		}
 	}
 	if len(required) > 0 {

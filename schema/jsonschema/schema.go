@@ -99,10 +99,7 @@ func parseAs(how reading, text string, references []registry.Reference) (*schema
 	if nullableKeyword.MatchString(text) || slices.ContainsFunc(sources.loaded, nullableKeyword.MatchString) {
 		s.withNullable = func() (*schema, error) { return parseAs(reading{how.defaultDraft, true}, text, references) }
 	}
-	var canonical, normalized strings.Builder
-	write(&canonical, tree, false)
-	write(&normalized, tree, true)
-	s.canonical, s.normalized = canonical.String(), normalized.String()
+	s.canonical, s.normalized = compact(tree), key(tree.Plain())
 	if sources.anchors.count(tree, keywords); sources.anchors.ambiguous() {
 		s.whole = s.normalized + "\n" + strings.Join(sources.loaded, "\n")
 	}

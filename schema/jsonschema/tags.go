@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
 
@@ -20,33 +21,26 @@ var _ registry.Tagger = (*schema)(nil)
 // taggable collects objects and their properties, with paths such as object.lines.array.object.price.
 type taggable struct {
 	entities []registry.Entity
-	places   []*object
+	places   []*jsontree.Value
 }
 
-func (t *taggable) add(at *object, path string, field bool) {
-	e := registry.Entity{Paths: []string{path}, Field: field}
-	tags, _ := at.values[tagsKeyword].([]any)
-	for _, tag := range tags {
-		if text, ok := tag.(string); ok {
-			e.Tags = append(e.Tags, text)
-		}
-	}
+func (t *taggable) add(at *jsontree.Value, path string, field bool) {
+	e := registry.Entity{Paths: []string{path}, Field: field, Tags: at.Get(tagsKeyword).Texts()}
 	t.entities, t.places = append(t.entities, e), append(t.places, at)
 }
 
 // visit looks at a schema. The tags of a property's schema are those of the field.
-func (t *taggable) visit(tree any, path string, isProperty bool) {
-	s, ok := tree.(*object)
-	if !ok || len(path) > maxPath {
+func (t *taggable) visit(s *jsontree.Value, path string, isProperty bool) {
+	if !s.Object || len(path) > maxPath {
 		return
 	}
 	if isProperty {
 		t.add(s, strings.TrimSuffix(path, "."), true)
-	} else if s.values["type"] == "object" || s.values["properties"] != nil {
+	} else if properties := s.Get("properties"); s.Get("type").Text() == "object" || properties != nil && !properties.IsNull() {
 		t.add(s, path+"object", false)
 	}
-	for _, keyword := range s.names {
-		switch value := s.values[keyword]; keyword {
+	for _, m := range s.Members {
+		switch keyword, value := m.Name, m.Value; keyword {
 		case "properties":
 			t.visitMembers(value, path+"object.", true)
 		case "definitions", "$defs":
@@ -58,25 +52,25 @@ func (t *taggable) visit(tree any, path string, isProperty bool) {
 		case "if", "then", "else":
 			t.visit(value, path+"conditional."+keyword+".", false)
 		case "allOf", "anyOf", "oneOf":
-			alternatives, _ := value.([]any)
-			for i, a := range alternatives {
+			for i, a := range value.Items {
 				t.visit(a, path+strings.ToLower(keyword)+"."+strconv.Itoa(i)+".", false)
 			}
 		}
 	}
 }
 
-func (t *taggable) visitMembers(tree any, path string, areProperties bool) {
-	if members, ok := tree.(*object); ok {
-		for _, name := range members.names {
-			t.visit(members.values[name], path+name+".", areProperties)
-		}
+func (t *taggable) visitMembers(tree *jsontree.Value, path string, areProperties bool) {
+	for _, m := range tree.Members {
+		t.visit(m.Value, path+m.Name+".", areProperties)
 	}
 }
 
 // Entities implements [registry.Tagger].
 func (s *schema) Entities() []registry.Entity {
-	tree, _ := parseTree(s.canonical) // It was parsed before.
+	tree, err := parseTree(s.canonical)
+	if err != nil {
+		return nil // escapes can make the canonical text longer than a schema may be
+	}
 	var t taggable
 	t.visit(tree, "", false)
 	return t.entities
@@ -91,20 +85,9 @@ func (s *schema) WithTags(tags map[int][]string) (string, error) {
 	var t taggable
 	t.visit(tree, "", false)
 	for i, texts := range tags {
-		at := t.places[i]
-		var list []any
-		for _, text := range texts {
-			list = append(list, text)
-		}
-		if at.values[tagsKeyword] = list; len(list) == 0 {
-			at.names = slices.DeleteFunc(at.names, func(name string) bool { return name == tagsKeyword })
-		} else if !slices.Contains(at.names, tagsKeyword) {
-			at.names = append(at.names, tagsKeyword)
-		}
+		t.places[i].SetTexts(tagsKeyword, texts)
 	}
-	var b strings.Builder
-	write(&b, tree, false)
-	return b.String(), nil
+	return compact(tree), nil
 }
 
 // TopLevelFields names the properties of a schema of objects.

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/internal/text"
+	"github.com/gregor-broker/gregor/schema/internal/jsontree"
 )
 
 // What a schema may cost.
@@ -27,19 +29,8 @@ const (
 	maxExponent = 400
 )
 
-// object is a JSON object that remembers the order of its members.
-type object struct {
-	names  []string
-	values map[string]any
-}
-
-// reader makes a tree of a text: objects, []any, string, json.Number, bool and nil.
-type reader struct {
-	*json.Decoder
-	objects int
-}
-
-func parseTree(source string) (any, error) {
+// parseTree reads a schema or a record. No object of the tree repeats a name.
+func parseTree(source string) (*jsontree.Value, error) {
 	if len(source) > maxText {
 		return nil, fmt.Errorf("the schema has %d bytes; %d are allowed", len(source), maxText)
 	}
@@ -50,81 +41,63 @@ func parseTree(source string) (any, error) {
 	if strings.TrimSpace(source) == "" {
 		return nil, errors.New("the schema is empty")
 	}
-	r := &reader{Decoder: json.NewDecoder(strings.NewReader(source))}
-	r.UseNumber()
-	tree, err := r.value(0)
+	d := &limitedDecoder{Decoder: json.NewDecoder(strings.NewReader(source))}
+	tree, err := jsontree.Read(d.Decoder, d.beginValue)
 	if err == nil {
-		if _, err = r.Token(); errors.Is(err, io.EOF) {
+		if _, err = d.Token(); errors.Is(err, io.EOF) {
+			dropRepeatedNames(tree)
 			return tree, nil
 		}
 		err = errors.New("there is more after the end of the schema")
 	}
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		before := source[:min(int(r.InputOffset()), len(source))]
+		before := source[:min(int(d.InputOffset()), len(source))]
 		err = fmt.Errorf("the schema is not JSON: after line %d: %w", 1+strings.Count(before, "\n"), err)
 	}
 	return nil, err
 }
 
-func (r *reader) value(depth int) (any, error) {
-	token, err := r.Token()
+// limitedDecoder ends the reading of a text that exceeds a limit.
+type limitedDecoder struct {
+	*json.Decoder
+	objects int
+}
+
+func (d *limitedDecoder) beginValue(depth int) (json.Token, error) {
+	first, err := d.Token()
 	if err != nil {
 		return nil, err
 	}
 	if depth > maxNesting {
 		return nil, fmt.Errorf("the schema is more than %d levels deep", maxNesting)
 	}
-	switch token := token.(type) {
-	case json.Delim:
-		if token == '{' {
-			return r.object(depth)
-		}
-		return r.array(depth)
-	case json.Number:
-		return token, checkNumber(string(token))
+	if number, ok := first.(json.Number); ok {
+		return first, checkNumber(string(number))
 	}
-	return token, nil
+	if first == json.Delim('{') {
+		if d.objects++; d.objects > maxObjects {
+			return nil, fmt.Errorf("the schema has more than %d objects", maxObjects)
+		}
+	}
+	return first, nil
 }
 
-func (r *reader) object(depth int) (any, error) {
-	if r.objects++; r.objects > maxObjects {
-		return nil, fmt.Errorf("the schema has more than %d objects", maxObjects)
+// dropRepeatedNames gives each name the place of its first member and the value of its last, as every parser does that takes two.
+func dropRepeatedNames(v *jsontree.Value) {
+	for _, item := range v.Items {
+		dropRepeatedNames(item)
 	}
-	o := &object{values: map[string]any{}}
-	for r.More() {
-		token, err := r.Token()
-		if err != nil {
-			return nil, err
+	kept, places := v.Members[:0], map[string]int{}
+	for _, m := range v.Members {
+		dropRepeatedNames(m.Value)
+		if i, repeated := places[m.Name]; repeated {
+			kept[i] = m
+		} else {
+			places[m.Name], kept = len(kept), append(kept, m)
 		}
-		name, ok := token.(string)
-		if !ok {
-			return nil, errors.New("the name of a member is not a string")
-		}
-		value, err := r.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		if _, again := o.values[name]; !again {
-			o.names = append(o.names, name)
-		}
-		o.values[name] = value // The last one counts, as in every parser that takes two.
 	}
-	_, err := r.Token()
-	return o, err
-}
-
-func (r *reader) array(depth int) (any, error) {
-	all := []any{}
-	for r.More() {
-		value, err := r.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, value)
-	}
-	_, err := r.Token()
-	return all, err
+	v.Members = kept
 }
 
 func checkNumber(number string) error {
@@ -172,14 +145,14 @@ var (
 	largestCount = big.NewRat(math.MaxInt, 1)
 )
 
-// plain gives a tree the types that the compiler of schemas knows. It leaves out what other
+// plain prepares a plain tree for the compiler of schemas. It leaves out what other
 // registries overlook and the compiler would refuse: doubles in lists that are sets, a list of no
 // required properties, and "required": true, which had a meaning before draft 4.
 func plain(tree any, at role) any {
 	switch tree := tree.(type) {
-	case *object:
-		all := make(map[string]any, len(tree.names))
-		for name, value := range tree.values {
+	case map[string]any:
+		all := make(map[string]any, len(tree))
+		for name, value := range tree {
 			if at == keywords && (name == "required" || name == "enum") {
 				list, isList := value.([]any)
 				if isList {
@@ -218,11 +191,29 @@ func distinct(list []any) []any {
 	})
 }
 
-// key is the same for two values if and only if they are equal.
-func key(value any) string {
-	var b strings.Builder
-	write(&b, value, true)
-	return b.String()
+// key is the same for two plain values if and only if they are equal.
+func key(value any) string { return compact(normalized(value)) }
+
+// normalized makes a tree of a plain value, in which members have an order and numbers a form.
+func normalized(value any) *jsontree.Value {
+	v := &jsontree.Value{}
+	switch value := value.(type) {
+	case map[string]any:
+		v.Object = true
+		for _, name := range slices.Sorted(maps.Keys(value)) {
+			v.Members = append(v.Members, jsontree.Member{Name: name, Value: normalized(value[name])})
+		}
+	case []any:
+		v.Array = true
+		for _, item := range value {
+			v.Items = append(v.Items, normalized(item))
+		}
+	case json.Number:
+		v.Scalar = json.Number(decimal(value.String()))
+	default:
+		v.Scalar = value
+	}
+	return v
 }
 
 // decimal writes a number without exponent and needless zeros. Its size is bounded by
@@ -241,60 +232,13 @@ func decimal(number string) string {
 	return strings.TrimRight(r.FloatString(max(len(fraction)-e, 1)), "0")
 }
 
-// write prints a tree without spaces. Sorted also gives members an order and numbers a form.
-func write(b *strings.Builder, tree any, sorted bool) {
-	switch tree := tree.(type) {
-	case *object:
-		names := tree.names
-		if sorted {
-			names = slices.Sorted(slices.Values(names))
-		}
-		b.WriteByte('{')
-		for i, name := range names {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			writeString(b, name)
-			b.WriteByte(':')
-			write(b, tree.values[name], sorted)
-		}
-		b.WriteByte('}')
-	case map[string]any:
-		write(b, &object{slices.Collect(maps.Keys(tree)), tree}, true)
-	case []any:
-		b.WriteByte('[')
-		for i, value := range tree {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			write(b, value, sorted)
-		}
-		b.WriteByte(']')
-	case string:
-		writeString(b, tree)
-	case json.Number:
-		if sorted {
-			b.WriteString(decimal(tree.String()))
-			return
-		}
-		b.WriteString(tree.String())
-	case bool:
-		b.WriteString(strconv.FormatBool(tree))
-	case nil:
-		b.WriteString("null")
-	}
-}
+// compact writes a tree without spaces.
+func compact(tree *jsontree.Value) string { return string(tree.Append(nil, appendString)) }
 
-func writeString(b *strings.Builder, s string) {
-	encoder := json.NewEncoder(trimmed{b})
+func appendString(b []byte, s string) []byte {
+	out := bytes.NewBuffer(b)
+	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(s) // A string always has a form, and a builder takes it.
-}
-
-// trimmed drops the line end that an encoder writes after a value.
-type trimmed struct{ *strings.Builder }
-
-func (t trimmed) Write(p []byte) (int, error) {
-	_, err := t.Builder.Write(p[:len(p)-1])
-	return len(p), err
+	_ = encoder.Encode(s) // A string always has a form, and a buffer takes it.
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }

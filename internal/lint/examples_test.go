@@ -3,12 +3,13 @@ package lint
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestCopyOfTheGoExampleIsTheSame compares the first Go example of docs/testing.md with the copy that the tests of brokertest run.
-func TestCopyOfTheGoExampleIsTheSame(t *testing.T) {
+// TestGoExamplesHaveCompiledCopies compares the manual's examples of gregor's Go API with the copies that tests run.
+func TestGoExamplesHaveCompiledCopies(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(root(t), name))
 		if err != nil {
@@ -16,9 +17,17 @@ func TestCopyOfTheGoExampleIsTheSame(t *testing.T) {
 		}
 		return string(text)
 	}
-	_, rest, found := strings.Cut(read("docs/testing.md"), "```go\n")
-	example, _, _ := strings.Cut(rest, "```")
-	if !found || !strings.Contains(read("brokertest/manual_test.go"), example) {
-		t.Errorf("brokertest/manual_test.go lacks the first Go example of docs/testing.md:\n%s", example)
+	withoutLayout := func(code string) string { return strings.Join(strings.Fields(code), " ") }
+	goBlock := regexp.MustCompile("(?s)```go\n(?:import )?(.*?)```")
+	for page, copies := range map[string]string{"docs/testing.md": "brokertest/manual_test.go", "docs/go-packages.md": "node/example_test.go"} {
+		examples := goBlock.FindAllStringSubmatch(read(page), -1)
+		if len(examples) == 0 {
+			t.Errorf("%s has no Go example", page)
+		}
+		for _, example := range examples {
+			if !strings.Contains(withoutLayout(read(copies)), withoutLayout(example[1])) {
+				t.Errorf("%s lacks this Go example of %s:\n%s", copies, page, example[1])
+			}
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
@@ -75,7 +76,8 @@ func settingMode(mode metadata.BrokerMode, confirmation string) func(v *visit) (
 			value = new(string(mode))
 		}
 		id := strconv.Itoa(int(b.ID))
-		return "/ui/brokers/" + id + "/?done=" + confirmation, v.alterSetting(brokerResource, id, metadata.BrokerModeKey, value)
+		err = requests.AlterSettingsOf(v.Context(), v.ownBroker(), brokerResource, id, requests.Set(metadata.BrokerModeKey, value))
+		return "/ui/brokers/" + id + "/?done=" + confirmation, err
 	}
 }
 

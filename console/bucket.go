@@ -2,11 +2,12 @@ package console
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -28,15 +29,14 @@ const (
 	backedUp      = "backed up"
 )
 
-func (v *visit) bucketUse(t *metadata.Topic) string {
-	isSet := func(key string) bool { return strings.EqualFold(strings.TrimSpace(t.Configs[key]), "true") }
+func (v *visit) bucketUse(c *config.TopicConfig) string {
 	switch {
 	case v.site.o.Bucket == nil:
-	case isSet("remote.storage.enable") && isSet("remote.log.copy.disable"):
+	case c.RemoteStorage && c.RemoteCopyDisable:
 		return tieredStopped
-	case isSet("remote.storage.enable"):
+	case c.RemoteStorage:
 		return tiered
-	case v.img.Backup().Records && !v.img.Backup().Foreign() && !isSet("remote.log.copy.disable"):
+	case v.img.Backup().Records && !v.img.Backup().Foreign() && !c.RemoteCopyDisable:
 		return backedUp
 	}
 	return ""
@@ -72,7 +72,7 @@ func (v *visit) placeRecords(t *metadata.Topic, rows []partitionRow) {
 			r.BucketBytes = key.Bytes
 		}
 		if key.Tiered && r.Known {
-			r.OnDisk, cold[partition{t.Name, r.ID}] = span{}, atLocalStart
+			r.OnDisk, cold[partition{t.Name, r.ID}] = span{}, requests.EarliestLocal
 		}
 	}
 	starts := v.offsetsAt(cold)

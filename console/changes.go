@@ -131,16 +131,8 @@ func createTopic(v *visit) (string, error) {
 		c.Value = new(text.PlainValue(c.Name, value))
 		t.Configs = append(t.Configs, c)
 	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis, req.Topics = 7, int32(brokerTimeout.Milliseconds()), []kmsg.CreateTopicsRequestTopic{t}
-	resp, err := ask[*kmsg.CreateTopicsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return "", err
-	}
-	for _, t := range resp.Topics {
-		err = failed(t.ErrorCode, t.ErrorMessage)
-	}
-	return topicURL(t.Topic, "/partitions?done=created"), err
+	changes, _, err := requests.CreateTopics(v.Context(), v.ownBroker(), brokerTimeout, t)
+	return topicURL(t.Topic, "/partitions?done=created"), requests.FirstError(changes, err)
 }
 
 // named are the topics of a request that changes one, whose name is in the address.
@@ -152,51 +144,45 @@ func (v *visit) named() (string, error) {
 	return t.Name, nil
 }
 
-func deleteTopic(v *visit) (string, error) {
+// confirmed is named, for a change that makes the viewer type the topic's name.
+func (v *visit) confirmed() (string, error) {
 	name, err := v.named()
-	if err != nil {
-		return "", err
-	}
-	if strings.TrimSpace(v.FormValue("confirm")) != name {
+	if err == nil && v.trimmed("confirm") != name {
 		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version, req.TimeoutMillis, req.TopicNames = 5, int32(brokerTimeout.Milliseconds()), []string{name}
-	resp, err := ask[*kmsg.DeleteTopicsResponse](v, v.site.o.BrokerID, req)
+	return name, err
+}
+
+func deleteTopic(v *visit) (string, error) {
+	name, err := v.confirmed()
 	if err != nil {
 		return "", err
 	}
-	for _, t := range resp.Topics {
-		err = failed(t.ErrorCode, t.ErrorMessage)
-	}
-	return "/ui/topics?done=deleted", err
+	return "/ui/topics?done=deleted", requests.FirstError(requests.DeleteTopics(v.Context(), v.ownBroker(), brokerTimeout, name))
 }
 
 // emptyTopic deletes the records that there are now.
 func emptyTopic(v *visit) (string, error) {
-	name, err := v.named()
+	name, err := v.confirmed()
 	if err != nil {
 		return "", err
-	}
-	if strings.TrimSpace(v.FormValue("confirm")) != name {
-		return "", &failure{http.StatusBadRequest, "The name that was typed is not that of the topic."}
 	}
 	if !v.topicRow(v.img.Topic(name)).Deletes() {
 		return "", errors.New("Records can be deleted only if cleanup.policy includes delete.")
 	}
-	byLeader := map[int32]map[protocol.TopicPartition]int64{}
+	ends := map[int32]map[protocol.TopicPartition]int64{}
 	for id, p := range v.img.Topic(name).Partitions {
 		if p.Leader < 0 {
 			return "", fmt.Errorf("%s-%d has no leader.", name, id)
 		}
-		if byLeader[p.Leader] == nil {
-			byLeader[p.Leader] = map[protocol.TopicPartition]int64{}
+		if ends[p.Leader] == nil {
+			ends[p.Leader] = map[protocol.TopicPartition]int64{}
 		}
-		byLeader[p.Leader][protocol.TopicPartition{Topic: name, Partition: int32(id)}] = -1 // all up to the high watermark
+		ends[p.Leader][protocol.TopicPartition{Topic: name, Partition: int32(id)}] = -1 // all up to the high watermark
 	}
 	results := slices.Repeat([]error{errors.New("Not all brokers responded.")}, len(v.img.Topic(name).Partitions))
 	var asking sync.WaitGroup
-	for leader, before := range byLeader {
+	for leader, before := range ends {
 		asking.Go(func() {
 			deletions, err := requests.Purge(v.Context(), requestor{v, leader}, before, brokerTimeout)
 			if err != nil {
@@ -228,35 +214,7 @@ func setSetting(v *visit) (string, error) {
 	if v.FormValue("reset") == "" {
 		value = new(text.PlainValue(key, v.FormValue("value")))
 	}
-	return topicURL(name, "/settings?done=set"), v.alterSetting(topicResource, name, key, value)
-}
-
-// alterSetting sets a dynamic setting, or deletes it if the value is nil.
-func (v *visit) alterSetting(kind kmsg.ConfigResourceType, name, key string, value *string) error {
-	return v.alterSettings(kind, name, settingChange(key, value))
-}
-
-func settingChange(key string, value *string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
-	c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
-	if value == nil {
-		c.Op = kmsg.IncrementalAlterConfigOpDelete
-	}
-	return c
-}
-
-func (v *visit) alterSettings(kind kmsg.ConfigResourceType, name string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
-	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.Configs = kind, name, changes
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version, req.Resources = 1, append(req.Resources, r)
-	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](v, v.site.o.BrokerID, req)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		err = failed(r.ErrorCode, r.ErrorMessage)
-	}
-	return err
+	return topicURL(name, "/settings?done=set"), requests.AlterSettingsOf(v.Context(), v.ownBroker(), topicResource, name, requests.Set(key, value))
 }
 
 func addPartitions(v *visit) (string, error) {
@@ -264,19 +222,10 @@ func addPartitions(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t := kmsg.NewCreatePartitionsRequestTopic()
-	t.Topic = name
-	if t.Count, err = amount(v.FormValue("count"), "partitions"); err != nil {
-		return "", err
-	}
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Version, req.TimeoutMillis, req.Topics = 3, int32(brokerTimeout.Milliseconds()), append(req.Topics, t)
-	resp, err := ask[*kmsg.CreatePartitionsResponse](v, v.site.o.BrokerID, req)
+	count, err := amount(v.FormValue("count"), "partitions")
 	if err != nil {
 		return "", err
 	}
-	for _, t := range resp.Topics {
-		err = failed(t.ErrorCode, t.ErrorMessage)
-	}
-	return topicURL(name, "/partitions?done=grown"), err
+	changes, err := requests.AddPartitions(v.Context(), v.ownBroker(), brokerTimeout, false, requests.Growth{Topic: name, Count: count})
+	return topicURL(name, "/partitions?done=grown"), requests.FirstError(changes, err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -49,16 +50,18 @@ func (c *changeable) Ask(ctx context.Context, who Viewer, broker int32, req kmsg
 	}
 	switch req := req.(type) {
 	case *kmsg.DescribeGroupsRequest:
-		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{State: "Empty"}}}, nil
-	case *kmsg.DescribeConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
-		return req.ResponseKind(), nil
+		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: req.Groups[0], State: "Empty"}}}, nil
+	case *kmsg.DescribeConfigsRequest:
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{ResourceName: req.Resources[0].ResourceName}}}, nil
+	case *kmsg.IncrementalAlterConfigsRequest:
+		return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{{ResourceName: req.Resources[0].ResourceName}}}, nil
 	case *kmsg.ListOffsetsRequest:
 		if code != 0 && req.Topics[0].Partitions[0].Timestamp >= 0 {
 			return nil, kerr.ErrorForCode(code)
 		}
 	case *kmsg.OffsetFetchRequest:
 		if code != 0 {
-			return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{{ErrorCode: code}}}, nil
+			return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{{Group: req.Groups[0].Group, ErrorCode: code}}}, nil
 		}
 	case *kmsg.OffsetCommitRequest:
 		t := kmsg.OffsetCommitResponseTopic{Topic: "orders"}
@@ -148,7 +151,7 @@ func TestFailedChangesSayWhatWasApplied(t *testing.T) {
 func TestCompactedTopicIsNotEmptied(t *testing.T) {
 	_, s := newChangeable(t)
 	shows(t, s, "/ui/topics/orders/settings", "Delete all records")
-	s.o.Defaults = func() TopicDefaults { return TopicDefaults{Cleanup: "compact"} }
+	s.o.TopicConfig = func(map[string]string) config.TopicConfig { return config.TopicConfig{Compact: true} }
 	if strings.Contains(get(t, s, "/ui/topics/orders/settings").Body.String(), "Delete all records") {
 		t.Error("the page offers to delete the records")
 	}

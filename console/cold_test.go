@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -31,14 +33,14 @@ func newColdSite(t *testing.T, loadTime time.Duration) *Site {
 	for i := range 1000 {
 		w.write(partition{"t", 0}, 0, began.Add(time.Duration(i)*time.Second), protocol.None, protocol.Record{Value: fmt.Appendf(nil, "value-%04d", i)})
 	}
-	return New(Options{Cluster: w, Version: "test", Policy: fixed(Policy{HTTPPolicy: openToAll}), Now: time.Now, Defaults: func() TopicDefaults { return TopicDefaults{} }})
+	return New(Options{Cluster: w, Version: "test", Policy: fixed(Policy{HTTPPolicy: openToAll}), Now: time.Now, TopicConfig: config.Defaults().Topic})
 }
 
 func (w *coldWorld) Ask(ctx context.Context, who Viewer, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := w.world.Ask(ctx, who, broker, req)
 	switch req := req.(type) {
 	case *kmsg.ListOffsetsRequest:
-		if req.Topics[0].Partitions[0].Timestamp == atLocalStart {
+		if req.Topics[0].Partitions[0].Timestamp == requests.EarliestLocal {
 			resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset = coldRecords
 		}
 	case *kmsg.FetchRequest:

@@ -11,26 +11,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// member is one of a group, of whatever kind.
-type member struct {
-	ID, Instance, Client, Host, Rack string
-	Epoch                            int32
-	// Partitions are those that it has. Tasks are a Streams member's.
-	Partitions []partition
-	Tasks      []string
-	// Subscribed has the topics that the member reads by name.
-	Subscribed []string
-}
+// member is one of a group, as a page shows it.
+type member struct{ requests.Member }
 
-// described is what a coordinator says of a group.
-type described struct {
-	State, Assignor string
-	Members         []member
+// Address is the host without the slash that Java's addresses have.
+func (m member) Address() string { return strings.TrimPrefix(m.Host, "/") }
+
+// Tasks names the tasks of a Streams member.
+func (m member) Tasks() (names []string) {
+	add := func(tasks []kmsg.TaskIDs, role string) {
+		for _, t := range tasks {
+			for _, p := range t.Partitions {
+				names = append(names, t.SubtopologyID+"_"+strconv.Itoa(int(p))+role)
+			}
+		}
+	}
+	add(m.Active, "")
+	add(m.Standby, " standby")
+	add(m.Warmup, " warm-up")
+	return names
 }
 
 var groupLineKeys = []sortKey[*groupLine]{
@@ -66,7 +70,10 @@ func showGroup(v *visit) (*view, error) {
 		return nil, err
 	}
 	report := v.startDiagnosis()
-	b := &groupBody{Assignor: d.Assignor, Members: d.Members}
+	b := &groupBody{Assignor: d.Assignor}
+	for _, m := range d.Members {
+		b.Members = append(b.Members, member{m})
+	}
 	if history := v.site.o.GroupHistory; history != nil {
 		b.History = history(v.Context(), v.who, name)
 		slices.Reverse(b.History.Events)
@@ -83,147 +90,41 @@ func showGroup(v *visit) (*view, error) {
 	return &view{template: "group", Title: "Group " + name, Section: "groups", Body: b}, nil
 }
 
-var describers = map[string]func(*visit, *groupRow) (described, error){
-	"consumer": (*visit).describeConsumer, "share": (*visit).describeShare, "streams": (*visit).describeStreams, "classic": (*visit).describeClassic,
-}
+// groupKinds are in the order in which a group of an unknown kind is looked for.
+var groupKinds = []string{"consumer", "share", "streams", "classic"}
 
 // describe asks the coordinator for a group, whose kind has to be found out first.
-func (v *visit) describe(g *groupRow) (described, error) {
-	for _, kind := range []string{"consumer", "share", "streams", "classic"} {
-		d, err := describers[kind](v, g)
-		if err == nil {
-			g.Kind, g.State = kind, d.State
+func (v *visit) describe(g *groupRow) (d *requests.Group, err error) {
+	for _, kind := range groupKinds {
+		if d, err = v.describeAs(kind, g); err == nil {
+			g.Kind, g.State, g.Protocol = kind, d.State, d.Protocol
 			return d, nil
 		}
-		if kind == "classic" || !otherKind(err) {
-			return d, err
+		if !isError(err, kerr.GroupIDNotFound, kerr.UnsupportedVersion) {
+			break
 		}
 	}
-	return described{}, kerr.GroupIDNotFound // not reached: the last kind returns
+	return nil, err
 }
 
-// otherKind says that an error may mean that the group is of another kind.
-func otherKind(err error) bool { return isError(err, kerr.GroupIDNotFound, kerr.UnsupportedVersion) }
-
-func (v *visit) describeClassic(g *groupRow) (described, error) {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Version, req.Groups = 6, []string{g.Name}
-	resp, err := ask[*kmsg.DescribeGroupsResponse](v, g.Coordinator, req)
-	if err != nil || len(resp.Groups) == 0 {
-		return described{}, err
+func (v *visit) describeAs(kind string, g *groupRow) (*requests.Group, error) {
+	ctx, coordinator := v.Context(), requestor{v, g.Coordinator}
+	switch kind {
+	case "consumer":
+		r := requests.DescribeConsumerGroups(ctx, coordinator, g.Name)[g.Name]
+		return r.Value, r.Err
+	case "share":
+		return converted(requests.DescribeShareGroups(ctx, coordinator, g.Name)[g.Name], requests.OfShareGroup)
+	case "streams":
+		return converted(requests.DescribeStreamsGroups(ctx, coordinator, false, g.Name)[g.Name], requests.OfStreamsGroup)
 	}
-	of := resp.Groups[0]
-	if err := failed(of.ErrorCode, nil); err != nil {
-		return described{}, err
-	}
-	g.Protocol = of.ProtocolType
-	d := described{State: of.State, Assignor: of.Protocol}
-	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID)}
-		var wants kmsg.ConsumerMemberMetadata
-		if of.ProtocolType == "consumer" && wants.ReadFrom(m.ProtocolMetadata) == nil {
-			one.Subscribed = wants.Topics
-		}
-		var has kmsg.ConsumerMemberAssignment
-		if of.ProtocolType == "consumer" && has.ReadFrom(m.MemberAssignment) == nil {
-			for _, t := range has.Topics {
-				one.add(t.Topic, t.Partitions)
-			}
-		}
-		d.Members = append(d.Members, one)
-	}
-	return d, nil
+	r := requests.DescribeClassicGroups(ctx, coordinator, g.Name)[g.Name]
+	return r.Value, r.Err
 }
 
-func (m *member) add(topic string, ids []int32) {
-	for _, id := range ids {
-		m.Partitions = append(m.Partitions, partition{topic, id})
+func converted[T any](r requests.Result[T], convert func(T) *requests.Group) (*requests.Group, error) {
+	if r.Err != nil {
+		return nil, r.Err
 	}
-}
-
-// host is an address without the slash that Java's has.
-func host(s string) string { return strings.TrimPrefix(s, "/") }
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
-func (v *visit) describeConsumer(g *groupRow) (described, error) {
-	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	req.Groups = []string{g.Name}
-	resp, err := ask[*kmsg.ConsumerGroupDescribeResponse](v, g.Coordinator, req)
-	if err != nil || len(resp.Groups) == 0 {
-		return described{}, err
-	}
-	of := resp.Groups[0]
-	if err := failed(of.ErrorCode, nil); err != nil {
-		return described{}, err
-	}
-	d := described{State: of.State, Assignor: of.AssignorName}
-	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
-		one.Subscribed = m.SubscribedTopics
-		for _, t := range m.Assignment.TopicPartitions {
-			one.add(t.Topic, t.Partitions)
-		}
-		d.Members = append(d.Members, one)
-	}
-	return d, nil
-}
-
-func (v *visit) describeShare(g *groupRow) (described, error) {
-	req := kmsg.NewPtrShareGroupDescribeRequest()
-	req.Version, req.GroupIDs = 1, []string{g.Name}
-	resp, err := ask[*kmsg.ShareGroupDescribeResponse](v, g.Coordinator, req)
-	if err != nil || len(resp.Groups) == 0 {
-		return described{}, err
-	}
-	of := resp.Groups[0]
-	if err := failed(of.ErrorCode, nil); err != nil {
-		return described{}, err
-	}
-	d := described{State: of.GroupState, Assignor: of.Assignor}
-	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
-		for _, t := range m.Assignment.TopicPartitions {
-			one.add(t.Topic, t.Partitions)
-		}
-		d.Members = append(d.Members, one)
-	}
-	return d, nil
-}
-
-func (v *visit) describeStreams(g *groupRow) (described, error) {
-	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups = []string{g.Name}
-	resp, err := ask[*kmsg.StreamsGroupDescribeResponse](v, g.Coordinator, req)
-	if err != nil || len(resp.Groups) == 0 {
-		return described{}, err
-	}
-	of := resp.Groups[0]
-	if err := failed(of.ErrorCode, nil); err != nil {
-		return described{}, err
-	}
-	d := described{State: of.State}
-	for _, m := range of.Members {
-		one := member{ID: m.MemberID, Client: m.ClientID, Host: host(m.ClientHost), Instance: orEmpty(m.InstanceID), Rack: orEmpty(m.RackID), Epoch: m.MemberEpoch}
-		for topic, partitions := range grouplag.TaskInputs(of.Topology, m.Assignment.ActiveTasks) {
-			one.add(topic, partitions)
-		}
-		for _, kind := range []struct {
-			name  string
-			tasks []kmsg.TaskIDs
-		}{{"", m.Assignment.ActiveTasks}, {" standby", m.Assignment.StandbyTasks}, {" warm-up", m.Assignment.WarmupTasks}} {
-			for _, t := range kind.tasks {
-				for _, p := range t.Partitions {
-					one.Tasks = append(one.Tasks, t.SubtopologyID+"_"+strconv.Itoa(int(p))+kind.name)
-				}
-			}
-		}
-		d.Members = append(d.Members, one)
-	}
-	return d, nil
+	return convert(r.Value), nil
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -39,7 +41,7 @@ func (g groupRow) Partitions() int { return len(g.lines) }
 
 // Special says that members of a classic group do something else than to consume.
 func (g groupRow) Special() bool {
-	return g.Kind == "classic" && g.Protocol != "" && g.Protocol != "consumer"
+	return g.Kind == "classic" && !requests.OfConsumers(g.Protocol)
 }
 
 // Status is the doctor's verdict, or else the state.
@@ -64,24 +66,18 @@ func (v *visit) groups() []groupRow {
 	if v.img.Topic(metadata.OffsetsTopic) == nil {
 		return nil // nobody has joined one yet
 	}
-	askAll(v, v.active(), func(int32) kmsg.Request {
-		req := kmsg.NewPtrListGroupsRequest()
-		req.Version = 5
-		return req
-	}, func(id int32, resp *kmsg.ListGroupsResponse) {
-		if err := failed(resp.ErrorCode, nil); err != nil {
+	askAll(v, toAll(v, requests.GroupFilter{}), requests.ListGroups, func(id int32, groups []requests.ListedGroup, err error) {
+		if err != nil {
 			v.notice("Groups of broker %d are missing: %s", id, reason(err))
 			return
 		}
-		for _, g := range resp.Groups {
+		for _, g := range groups {
 			all = append(all, groupRow{Name: g.Group, Kind: strings.ToLower(g.GroupType), State: g.GroupState, Protocol: g.ProtocolType, Coordinator: id})
 		}
 	})
 	slices.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
-
-const offsetFetchVersion = 8
 
 // place is how far a group has come in a partition. Only a share group's coordinator tells the lag, so ShareLag is -1 for other groups.
 type place struct{ Offset, ShareLag int64 }
@@ -94,38 +90,17 @@ func (v *visit) committed(groups []groupRow, topics []kmsg.OffsetFetchRequestGro
 
 // fetchOffsets is committed, and also returns an error if an offset may be missing.
 func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequestGroupTopic) (_ map[string]map[partition]place, err error) {
-	requests := map[int32]*kmsg.OffsetFetchRequest{}
-	shares := map[int32]*kmsg.DescribeShareGroupOffsetsRequest{}
-	var brokers, shareBrokers []int32
+	others, shares := map[int32][]string{}, map[int32][]string{}
 	for _, g := range groups {
 		if g.Kind == "share" {
-			req := shares[g.Coordinator]
-			if req == nil {
-				req = kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-				req.Version = 1
-				shares[g.Coordinator] = req
-				shareBrokers = append(shareBrokers, g.Coordinator)
-			}
-			one := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
-			one.GroupID = g.Name
-			for _, t := range topics {
-				of := kmsg.NewDescribeShareGroupOffsetsRequestGroupTopic()
-				of.Topic, of.Partitions = t.Topic, t.Partitions
-				one.Topics = append(one.Topics, of)
-			}
-			req.Groups = append(req.Groups, one)
-			continue
+			shares[g.Coordinator] = append(shares[g.Coordinator], g.Name)
+		} else {
+			others[g.Coordinator] = append(others[g.Coordinator], g.Name)
 		}
-		req := requests[g.Coordinator]
-		if req == nil {
-			req = kmsg.NewPtrOffsetFetchRequest()
-			req.Version = offsetFetchVersion
-			requests[g.Coordinator] = req
-			brokers = append(brokers, g.Coordinator)
-		}
-		one := kmsg.NewOffsetFetchRequestGroup()
-		one.Group, one.Topics = g.Name, topics
-		req.Groups = append(req.Groups, one)
+	}
+	var shareTopics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+	for _, t := range topics {
+		shareTopics = append(shareTopics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	found := map[string]map[partition]place{}
 	outstanding := len(groups)
@@ -138,24 +113,26 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 		}
 		found[group][partition{topic, id}] = at
 	}
-	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.OffsetFetchResponse) {
-		for _, g := range resp.Groups {
-			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
-			for _, t := range g.Topics {
-				for _, p := range t.Partitions {
-					err = cmp.Or(err, failed(p.ErrorCode, nil))
-					add(g.Group, t.Topic, p.Partition, place{p.Offset, -1})
-				}
+	askAll(v, others, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[[]requests.Committed], error) {
+		return requests.CommittedOffsets(ctx, c, topics, ids...), nil
+	}, func(_ int32, results requests.Results[[]requests.Committed], _ error) {
+		for id, r := range results {
+			outstanding, err = outstanding-1, cmp.Or(err, r.Err)
+			for _, o := range r.Value {
+				err = cmp.Or(err, o.Err)
+				add(id, o.Topic, o.Partition, place{o.At, -1})
 			}
 		}
 	})
-	askAll(v, shareBrokers, func(id int32) kmsg.Request { return shares[id] }, func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse) {
-		for _, g := range resp.Groups {
-			outstanding, err = outstanding-1, cmp.Or(err, failed(g.ErrorCode, nil))
-			for _, t := range g.Topics {
+	askAll(v, shares, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[requests.ShareOffsets], error) {
+		return requests.OffsetsOfShareGroups(ctx, c, shareTopics, ids...), nil
+	}, func(_ int32, results requests.Results[requests.ShareOffsets], _ error) {
+		for id, r := range results {
+			outstanding, err = outstanding-1, cmp.Or(err, r.Err)
+			for _, t := range r.Value {
 				for _, p := range t.Partitions {
 					err = cmp.Or(err, failed(p.ErrorCode, nil))
-					add(g.GroupID, t.Topic, p.Partition, place{p.StartOffset, p.Lag})
+					add(id, t.Topic, p.Partition, place{p.StartOffset, p.Lag})
 				}
 			}
 		}

@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -32,12 +31,7 @@ func statusOf(text string) status {
 
 // minInSync is how many replicas of a topic have to be in sync for it to take writes with
 // acks=all.
-func (v *visit) minInSync(t *metadata.Topic) int {
-	if n, err := strconv.Atoi(t.Configs["min.insync.replicas"]); err == nil {
-		return n
-	}
-	return v.defaults.MinInSync
-}
+func (v *visit) minInSync(t *metadata.Topic) int { return int(v.configOf(t).MinInsyncReplicas) }
 
 func state(p *metadata.Partition, least int) string {
 	switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/internal/overlap"
 )
@@ -54,7 +55,7 @@ func (l *groupLine) firstUnread() lag.Position {
 }
 
 // linesOf has a line for each partition that a group has an offset for, is assigned, or subscribes to, as gregor group lag has.
-func (v *visit) linesOf(d described, committed map[partition]place) []*groupLine {
+func (v *visit) linesOf(d *requests.Group, committed map[partition]place) []*groupLine {
 	lines := map[partition]*groupLine{}
 	line := func(p partition) *groupLine {
 		if lines[p] == nil {
@@ -65,18 +66,15 @@ func (v *visit) linesOf(d described, committed map[partition]place) []*groupLine
 	for p, at := range committed {
 		line(p).place = at
 	}
-	subscribed := map[string]bool{}
-	for i, m := range d.Members {
-		for _, p := range m.Partitions {
-			if v.img.HasPartition(p.Topic, p.ID) && (v.sees == nil || v.sees(p.Topic)) {
-				line(p).Reader = &d.Members[i]
+	for _, m := range d.Members {
+		reader := &member{m}
+		for _, p := range m.Assigned {
+			if v.img.HasPartition(p.Topic, p.Partition) && (v.sees == nil || v.sees(p.Topic)) {
+				line(partition{p.Topic, p.Partition}).Reader = reader
 			}
 		}
-		for _, name := range m.Subscribed {
-			subscribed[name] = true
-		}
 	}
-	for name := range subscribed {
+	for _, name := range d.Subscribed {
 		if t, err := v.topic(name); err == nil {
 			for _, p := range partitionsOf(t) {
 				line(p)
@@ -89,10 +87,13 @@ func (v *visit) linesOf(d described, committed map[partition]place) []*groupLine
 // addLags completes the rows of a list with their members and their lag in one topic, or with an empty name in all topics.
 func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]place, topic string) {
 	const atOnce = 16
-	descriptions := make([]described, len(rows))
+	descriptions := slices.Repeat([]*requests.Group{{}}, len(rows))
 	overlap.Limited(atOnce, rows, func(i int, g groupRow) {
-		if describe := describers[g.Kind]; describe != nil && g.Active() {
-			descriptions[i], _ = describe(v, &g) // the request for the offsets has reported a coordinator that fails
+		if !g.Active() {
+			return
+		}
+		if d, err := v.describeAs(g.Kind, &g); err == nil { // the request for the offsets has reported a coordinator that fails
+			descriptions[i] = d
 		}
 	})
 	for i, d := range descriptions {

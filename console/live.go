@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/broker/failures"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/metadata"
@@ -315,7 +316,7 @@ func (t *tail) read(of partition, batches []byte, next int64) (found []record, a
 
 // forget has a partition begin at its end again: its offsets may be others now.
 func (t *tail) forget(p partition) {
-	if end, ok := t.v.offsetsAt(map[partition]int64{p: atEnd})[p]; ok {
+	if end, ok := t.v.offsetsAt(map[partition]int64{p: requests.Latest})[p]; ok {
 		t.mu.Lock()
 		t.at[p] = min(t.at[p], end)
 		t.mu.Unlock()
@@ -372,12 +373,12 @@ func (s *Site) serveEvents(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.stopping, cancel)()
-	v := &visit{Request: r.WithContext(ctx), site: s, img: s.o.Cluster.Image(), defaults: s.o.Defaults(), who: who, sees: s.o.Cluster.Seen(who)}
+	v := &visit{Request: r.WithContext(ctx), site: s, img: s.o.Cluster.Image(), defaults: s.o.TopicConfig(nil), who: who, sees: s.o.Cluster.Seen(who)}
 	t := &tail{v: v, form: v.liveForm(), out: make(chan liveRow, 2*messagesShown), at: map[partition]int64{}}
 	for _, topic := range v.img.Topics() {
 		if t.form.shows(v, topic) {
 			for _, p := range partitionsOf(topic) {
-				t.at[p] = atEnd
+				t.at[p] = requests.Latest
 			}
 		}
 	}

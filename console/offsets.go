@@ -1,9 +1,13 @@
 package console
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // partition names one.
@@ -20,16 +24,6 @@ func (s span) Count() int64 { return s.End - s.Start }
 
 // Last is the offset of the last record, if there is one.
 func (s span) Last() int64 { return s.End - 1 }
-
-// The special times of ListOffsets.
-const (
-	atEnd   = -1
-	atStart = -2
-	// atLocalStart is the first offset on disk. The records of a tiered topic before it are in the bucket.
-	atLocalStart = -4
-)
-
-const listOffsetsVersion = 8
 
 // offsetsAt asks the leaders for the offsets of partitions at times. Those that nobody can
 // tell are missing from the answer.
@@ -52,41 +46,29 @@ func (v *visit) timesOf(times map[partition]int64) map[partition]int64 {
 
 // list is what both ask.
 func (v *visit) list(times map[partition]int64, take func(p partition, offset, at int64)) {
-	requests := map[int32]*kmsg.ListOffsetsRequest{}
-	topics := map[int32]map[string]int{} // where in its request a topic is
-	var leaders []int32
+	epochOf := func(p protocol.TopicPartition) int32 {
+		_, epoch := v.img.Topic(p.Topic).LeaderOf(p.Partition)
+		return epoch
+	}
+	queries := map[int32]requests.OffsetQuery{}
 	for p, at := range times {
-		leader, epoch := v.img.Topic(p.Topic).LeaderOf(p.ID)
+		leader, _ := v.img.Topic(p.Topic).LeaderOf(p.ID)
 		if leader < 0 {
 			continue
 		}
-		req := requests[leader]
-		if req == nil {
-			req = kmsg.NewPtrListOffsetsRequest()
-			req.Version = listOffsetsVersion
-			requests[leader], topics[leader] = req, map[string]int{}
-			leaders = append(leaders, leader)
+		if queries[leader].Times == nil {
+			queries[leader] = requests.OffsetQuery{Times: map[protocol.TopicPartition]int64{}, LeaderEpoch: epochOf}
 		}
-		i, ok := topics[leader][p.Topic]
-		if !ok {
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = p.Topic
-			i = len(req.Topics)
-			req.Topics, topics[leader][p.Topic] = append(req.Topics, t), i
-		}
-		one := kmsg.NewListOffsetsRequestTopicPartition()
-		one.Partition, one.Timestamp, one.CurrentLeaderEpoch = p.ID, at, epoch
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, one)
+		queries[leader].Times[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = at
 	}
-	askAll(v, leaders, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.ListOffsetsResponse) {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if err := failed(p.ErrorCode, nil); err != nil {
-					v.notice("Offsets of %s-%d are unknown: %s", t.Topic, p.Partition, v.readReason(partition{t.Topic, p.Partition}, err))
-					continue
-				}
-				take(partition{t.Topic, p.Partition}, p.Offset, p.Timestamp)
+	askAll(v, queries, requests.ListOffsets, func(_ int32, offsets []requests.Offset, _ error) {
+		for _, o := range offsets {
+			p := partition{o.Topic, o.Partition}
+			if err := failed(o.ErrorCode, nil); err != nil {
+				v.notice("Offsets of %s-%d are unknown: %s", p.Topic, p.ID, v.readReason(p, err))
+				continue
 			}
+			take(p, o.Offset, o.Timestamp)
 		}
 	})
 }
@@ -95,11 +77,11 @@ func (v *visit) list(times map[partition]int64, take func(p partition, offset, a
 func (v *visit) spans(all []partition) map[partition]span {
 	times := make(map[partition]int64, len(all))
 	for _, p := range all {
-		times[p] = atStart
+		times[p] = requests.Earliest
 	}
 	starts := v.offsetsAt(times)
 	for _, p := range all {
-		times[p] = atEnd
+		times[p] = requests.Latest
 	}
 	ends := v.offsetsAt(times)
 	found := make(map[partition]span, len(all))
@@ -121,36 +103,37 @@ func partitionsOf(topics ...*metadata.Topic) []partition {
 	return all
 }
 
-const logDirsVersion = 4
+// byLeader has the partitions of some topics by their leader and their topic. It leaves out those without a leader.
+func byLeader(topics ...*metadata.Topic) map[int32]map[string][]int32 {
+	led := map[int32]map[string][]int32{}
+	for _, t := range topics {
+		for id, p := range t.Partitions {
+			if p.Leader < 0 {
+				continue
+			}
+			if led[p.Leader] == nil {
+				led[p.Leader] = map[string][]int32{}
+			}
+			led[p.Leader][t.Name] = append(led[p.Leader][t.Name], int32(id))
+		}
+	}
+	return led
+}
+
+// describeLogDirs returns a broker's log directories, with these partitions and no others.
+func describeLogDirs(ctx context.Context, c requests.Client, partitions map[string][]int32) (*kmsg.DescribeLogDirsResponse, error) {
+	req := &kmsg.DescribeLogDirsRequest{Version: 4, Topics: []kmsg.DescribeLogDirsRequestTopic{}} // nil would mean all
+	for topic, ids := range partitions {
+		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: ids})
+	}
+	return req.RequestWith(ctx, c)
+}
 
 // sizes are the bytes of partitions at their leaders. A viewer who may not describe the
 // cluster gets none, and ok is false.
 func (v *visit) sizes(topics ...*metadata.Topic) (found map[partition]int64, ok bool) {
-	requests := map[int32]*kmsg.DescribeLogDirsRequest{}
-	var brokers []int32
-	for _, t := range topics {
-		for id, p := range t.Partitions {
-			req := requests[p.Leader]
-			if p.Leader < 0 {
-				continue
-			}
-			if req == nil {
-				req = kmsg.NewPtrDescribeLogDirsRequest()
-				req.Version = logDirsVersion
-				requests[p.Leader] = req
-				brokers = append(brokers, p.Leader)
-			}
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != t.Name {
-				one := kmsg.NewDescribeLogDirsRequestTopic()
-				one.Topic = t.Name
-				req.Topics = append(req.Topics, one)
-			}
-			last := &req.Topics[len(req.Topics)-1]
-			last.Partitions = append(last.Partitions, int32(id))
-		}
-	}
 	found, ok = map[partition]int64{}, true
-	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DescribeLogDirsResponse) {
+	askAll(v, byLeader(topics...), describeLogDirs, func(_ int32, resp *kmsg.DescribeLogDirsResponse, _ error) {
 		ok = ok && resp.ErrorCode == 0
 		for _, dir := range resp.Dirs {
 			for _, t := range dir.Topics {

@@ -146,11 +146,7 @@ func (v *visit) brokerRows() []brokerRow {
 
 // disks asks the brokers for their log directories, without what lies in them.
 func (v *visit) disks(rows []brokerRow) {
-	askAll(v, v.active(), func(int32) kmsg.Request {
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		req.Version, req.Topics = logDirsVersion, []kmsg.DescribeLogDirsRequestTopic{}
-		return req
-	}, func(id int32, resp *kmsg.DescribeLogDirsResponse) {
+	askAll(v, toAll(v, map[string][]int32{}), describeLogDirs, func(id int32, resp *kmsg.DescribeLogDirsResponse, _ error) {
 		i, ok := slices.BinarySearchFunc(rows, id, func(r brokerRow, id int32) int { return cmp.Compare(r.ID, id) })
 		if !ok || resp.ErrorCode != 0 {
 			return

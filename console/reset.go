@@ -12,9 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregor-broker/gregor/admin/offsetreset"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -33,7 +32,7 @@ type resetForm struct {
 }
 
 // resetLine is one partition before and after.
-type resetLine = offsetreset.Change[protocol.TopicPartition]
+type resetLine = offsetreset.Change
 
 type resetTargets = map[protocol.TopicPartition]offsetreset.Target
 
@@ -72,10 +71,10 @@ func (v *visit) resetForm() resetForm {
 }
 
 // group finds a group by its name.
-func (v *visit) group(name string) (groupRow, described, error) {
+func (v *visit) group(name string) (groupRow, *requests.Group, error) {
 	row := groupRow{Name: name, Coordinator: v.coordinator(metadata.OffsetsTopic, name)}
 	if row.Coordinator < 0 {
-		return row, described{}, &failure{http.StatusNotFound, "No broker coordinates this group."}
+		return row, nil, &failure{http.StatusNotFound, "No broker coordinates this group."}
 	}
 	d, err := v.describe(&row)
 	return row, d, err
@@ -115,7 +114,7 @@ func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (re
 	if err != nil {
 		return nil, err
 	}
-	r := offsetreset.Request[protocol.TopicPartition]{Committed: map[protocol.TopicPartition]int64{}, ShareLag: map[protocol.TopicPartition]int64{}}
+	r := offsetreset.Request{Committed: map[protocol.TopicPartition]int64{}, ShareLag: map[protocol.TopicPartition]int64{}}
 	for p, at := range places[g.Name] {
 		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}
 		r.Committed[tp] = at.Offset
@@ -232,20 +231,12 @@ func resetGroup(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	group := offsetreset.Group[protocol.TopicPartition]{ID: g.Name, Share: g.Kind == "share", Coordinator: requestor{v, g.Coordinator}, Error: failed}
+	group := requests.IdleGroup{ID: g.Name, Share: g.Kind == "share", Coordinator: requestor{v, g.Coordinator}}
 	return groupURL(g.Name, "&done=reset"), group.Commit(v.Context(), offsetreset.NewOffsets(lines))
 }
 
 func deleteGroup(v *visit) (string, error) {
 	name := v.FormValue("id")
-	req := kmsg.NewPtrDeleteGroupsRequest()
-	req.Version, req.Groups = 2, []string{name}
-	resp, err := ask[*kmsg.DeleteGroupsResponse](v, v.coordinator(metadata.OffsetsTopic, name), req)
-	if err != nil {
-		return "", err
-	}
-	for _, g := range resp.Groups {
-		err = failed(g.ErrorCode, nil)
-	}
-	return "/ui/groups?done=group-deleted", err
+	coordinator := requestor{v, v.coordinator(metadata.OffsetsTopic, name)}
+	return "/ui/groups?done=group-deleted", requests.DeleteGroups(v.Context(), coordinator, name)[name].Err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/protocol"
@@ -193,7 +194,7 @@ func (s *scan) reachedBucket() bool {
 	open := map[partition]int64{}
 	for _, t := range s.streams {
 		if !t.done(s.back) && s.v.img.Tier(s.v.img.Topic(t.Topic).ID, t.ID).IsTiered() {
-			open[t.partition] = atLocalStart
+			open[t.partition] = requests.EarliestLocal
 		}
 	}
 	localStarts := s.v.offsetsAt(open)
@@ -353,7 +354,7 @@ func (s *scan) fetch(of partition, offset int64, most int) ([]byte, error) {
 	if err != nil || len(batches) > 0 || offset >= end {
 		return batches, err
 	}
-	localStart, known := s.v.offsetsAt(map[partition]int64{of: atLocalStart})[of]
+	localStart, known := s.v.offsetsAt(map[partition]int64{of: requests.EarliestLocal})[of]
 	if !known {
 		return nil, errNoSpan
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/peer"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/schema/decode"
@@ -38,8 +39,8 @@ type Options struct {
 	// BrokerID is the broker that serves the pages, Version its build.
 	BrokerID int32
 	Version  string
-	// Defaults are what holds for topics that say nothing else.
-	Defaults func() TopicDefaults
+	// TopicConfig resolves the settings of a topic that has these overrides.
+	TopicConfig func(overrides map[string]string) config.TopicConfig
 	// Policy is asked for each request, because listeners can change.
 	Policy func() Policy
 	Logins Logins
@@ -73,12 +74,6 @@ type Options struct {
 	// ReadOnly takes away all that changes something.
 	ReadOnly bool
 	Now      func() time.Time
-}
-
-// TopicDefaults are the values of min.insync.replicas and cleanup.policy.
-type TopicDefaults struct {
-	MinInSync int
-	Cleanup   string
 }
 
 // Site serves the pages.
@@ -199,7 +194,7 @@ func (s *Site) serveWithin(limit time.Duration, p page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
-		v := &visit{Request: r.WithContext(ctx), site: s, img: s.o.Cluster.Image(), defaults: s.o.Defaults()}
+		v := &visit{Request: r.WithContext(ctx), site: s, img: s.o.Cluster.Image(), defaults: s.o.TopicConfig(nil)}
 		w.Header().Set("Cache-Control", "no-store")
 		who, err := s.admit(r)
 		v.who = who

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
@@ -26,20 +28,28 @@ type topicRow struct {
 }
 
 func (v *visit) topicRow(t *metadata.Topic) topicRow {
-	r := topicRow{Topic: t, State: statusOf(v.worst(t)), Records: -1, Bytes: -1, Cleanup: t.Configs["cleanup.policy"], BucketUse: v.bucketUse(t)}
-	if r.Cleanup == "" {
-		r.Cleanup = v.defaults.Cleanup
-	}
+	c := v.configOf(t)
+	r := topicRow{Topic: t, State: statusOf(v.worst(t)), Records: -1, Bytes: -1, Cleanup: cleanupPolicy(&c), BucketUse: v.bucketUse(&c)}
 	for _, p := range t.Partitions {
 		r.Replicas = max(r.Replicas, len(p.Replicas))
 	}
 	return r
 }
 
-// Deletes says whether the cleanup policy allows DeleteRecords.
-func (r topicRow) Deletes() bool {
-	return strings.Contains(r.Cleanup, "delete") || !strings.Contains(r.Cleanup, "compact")
+func cleanupPolicy(c *config.TopicConfig) string {
+	switch {
+	case c.Compact && c.Delete:
+		return "compact,delete"
+	case c.Compact:
+		return "compact"
+	case c.Delete:
+		return "delete"
+	}
+	return "none"
 }
+
+// Deletes says whether the cleanup policy allows DeleteRecords.
+func (r topicRow) Deletes() bool { return r.Cleanup != "compact" }
 
 type topicsBody struct {
 	Query    string
@@ -220,33 +230,23 @@ var sources = map[kmsg.ConfigSource]string{
 // settings are those of a topic or a broker, by name. What differs from the default comes
 // first.
 func (v *visit) settings(broker int32, kind kmsg.ConfigResourceType, name string) ([]setting, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Version, req.IncludeDocumentation = 4, true
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = kind, name
-	req.Resources = append(req.Resources, one)
-	resp, err := ask[*kmsg.DescribeConfigsResponse](v, broker, req)
+	described, err := requests.SettingsQuery{Kind: kind, Documentation: true}.Of(v.Context(), requestor{v, broker}, name)
 	if err != nil {
 		return nil, err
 	}
 	var out []setting
-	for _, r := range resp.Resources {
-		if err := failed(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
+	for _, c := range described {
+		s := setting{Name: c.Name, Source: sources[c.Source], Own: c.Source != kmsg.ConfigSourceDefaultConfig, Sensitive: c.IsSensitive, ReadOnly: c.ReadOnly}
+		if kind == topicResource {
+			s.Own = c.Source == kmsg.ConfigSourceDynamicTopicConfig
 		}
-		for _, c := range r.Configs {
-			s := setting{Name: c.Name, Source: sources[c.Source], Own: c.Source != kmsg.ConfigSourceDefaultConfig, Sensitive: c.IsSensitive, ReadOnly: c.ReadOnly}
-			if kind == topicResource {
-				s.Own = c.Source == kmsg.ConfigSourceDynamicTopicConfig
-			}
-			if c.Value != nil {
-				s.Value = *c.Value
-			}
-			if c.Documentation != nil {
-				s.Doc = strings.Join(text.Paragraphs(*c.Documentation), " ")
-			}
-			out = append(out, s)
+		if c.Value != nil {
+			s.Value = *c.Value
 		}
+		if c.Documentation != nil {
+			s.Doc = strings.Join(text.Paragraphs(*c.Documentation), " ")
+		}
+		out = append(out, s)
 	}
 	slices.SortFunc(out, func(a, b setting) int {
 		if a.Own != b.Own {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
@@ -17,16 +16,13 @@ import (
 var errEnded = errors.New("This transaction is not open any more.")
 
 // transaction asks the coordinator about a transactional id.
-func (v *visit) transaction(id string) (*kmsg.DescribeTransactionsResponseTransactionState, error) {
+func (v *visit) transaction(id string) (requests.Transaction, error) {
 	broker := v.coordinator(metadata.TransactionsTopic, id)
 	if broker < 0 {
 		broker = v.site.o.BrokerID // It still tells whether the viewer may ask.
 	}
-	resp, err := ask[*kmsg.DescribeTransactionsResponse](v, broker, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
-	if err != nil || len(resp.TransactionStates) == 0 {
-		return nil, cmp.Or(err, errEnded)
-	}
-	return &resp.TransactionStates[0], failed(resp.TransactionStates[0].ErrorCode, nil)
+	described := requests.DescribeTransactions(v.Context(), requestor{v, broker}, id)[id]
+	return described.Value, described.Err
 }
 
 // abortTransaction fences the producer, so that its coordinator aborts the transaction in all partitions.
@@ -40,11 +36,9 @@ func abortTransaction(v *visit) (string, error) {
 	if t.State != "Ongoing" || strconv.FormatInt(t.StartTimestamp, 10) != v.FormValue("started") {
 		return "", errEnded
 	}
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, &id, t.TimeoutMillis
-	resp, err := ask[*kmsg.InitProducerIDResponse](v, v.coordinator(metadata.TransactionsTopic, id), req)
-	if err == nil && resp.ErrorCode != kerr.ConcurrentTransactions.Code { // That code says that the end has begun.
-		err = failed(resp.ErrorCode, nil)
+	err = requests.FenceProducer(v.Context(), requestor{v, v.coordinator(metadata.TransactionsTopic, id)}, id, t.TimeoutMillis)
+	if errors.Is(err, kerr.ConcurrentTransactions) { // The end has begun.
+		err = nil
 	}
 	return "/ui/transactions?done=ending", err
 }
@@ -78,18 +72,12 @@ func abortHanging(v *visit) (string, error) {
 // openAt finds the producer whose open transaction begins at an offset.
 func (v *visit) openAt(in partition, offset string) (*requests.Producer, error) {
 	leader, _ := v.img.Topic(in.Topic).LeaderOf(in.ID)
-	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: in.Topic, Partitions: []int32{in.ID}}}}
-	resp, err := ask[*kmsg.DescribeProducersResponse](v, leader, req)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = failed(p.ErrorCode, p.ErrorMessage)
-			for _, producer := range p.ActiveProducers {
-				if at := producer.CurrentTxnStartOffset; at >= 0 && strconv.FormatInt(at, 10) == offset {
-					return &producer, nil
-				}
+	described, err := requests.DescribeProducers(v.Context(), requestor{v, leader}, map[string][]int32{in.Topic: {in.ID}})
+	for _, p := range described {
+		err = cmp.Or(err, p.Err)
+		for _, producer := range p.Producers {
+			if at := producer.CurrentTxnStartOffset; at >= 0 && strconv.FormatInt(at, 10) == offset {
+				return &producer, nil
 			}
 		}
 	}

@@ -2,12 +2,14 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -65,15 +67,12 @@ func listTransactions(v *visit) (*view, error) {
 	b := &transactionsBody{Query: strings.TrimSpace(v.FormValue("q")), All: v.FormValue("all") != ""}
 	var rows []transactionRow
 	if v.img.Topic(metadata.TransactionsTopic) != nil {
-		askAll(v, v.active(), func(int32) kmsg.Request {
-			req := kmsg.NewPtrListTransactionsRequest()
-			req.Version = 1
-			return req
-		}, func(id int32, resp *kmsg.ListTransactionsResponse) {
-			if err := failed(resp.ErrorCode, nil); err != nil {
+		everything := kmsg.NewPtrListTransactionsRequest()
+		askAll(v, toAll(v, everything), requests.ListTransactions, func(id int32, listed []requests.ListedTransaction, err error) {
+			if err != nil {
 				v.notice("Transactions of broker %d are missing: %s", id, reason(err))
 			}
-			for _, t := range resp.TransactionStates {
+			for _, t := range listed {
 				row := transactionRow{ID: t.TransactionalID, State: t.TransactionState, Producer: t.ProducerID, Coordinator: id}
 				if contains(row.ID, b.Query) && (b.All || row.Open()) {
 					rows = append(rows, row)
@@ -88,24 +87,17 @@ func listTransactions(v *visit) (*view, error) {
 
 // describeTransactions completes rows with what only the coordinators know.
 func (v *visit) describeTransactions(rows []transactionRow) {
-	at := map[string]*transactionRow{}
-	requests := map[int32]*kmsg.DescribeTransactionsRequest{}
-	var brokers []int32
-	for i := range rows {
-		r := &rows[i]
-		at[r.ID] = r
-		if requests[r.Coordinator] == nil {
-			requests[r.Coordinator] = kmsg.NewPtrDescribeTransactionsRequest()
-			brokers = append(brokers, r.Coordinator)
-		}
-		req := requests[r.Coordinator]
-		req.TransactionalIDs = append(req.TransactionalIDs, r.ID)
+	at, byCoordinator := map[string]*transactionRow{}, map[int32][]string{}
+	for i, r := range rows {
+		at[r.ID], byCoordinator[r.Coordinator] = &rows[i], append(byCoordinator[r.Coordinator], r.ID)
 	}
 	now := v.site.o.Now()
-	askAll(v, brokers, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DescribeTransactionsResponse) {
-		for _, t := range resp.TransactionStates {
-			r := at[t.TransactionalID]
-			if r == nil || t.ErrorCode != 0 {
+	askAll(v, byCoordinator, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[requests.Transaction], error) {
+		return requests.DescribeTransactions(ctx, c, ids...), nil
+	}, func(_ int32, results requests.Results[requests.Transaction], _ error) {
+		for id, described := range results {
+			r, t := at[id], described.Value
+			if r == nil || described.Err != nil {
 				continue
 			}
 			r.State, r.Epoch, r.Timeout = t.State, t.ProducerEpoch, time.Duration(t.TimeoutMillis)*time.Millisecond
@@ -144,33 +136,14 @@ func showProducers(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	requests := map[int32]*kmsg.DescribeProducersRequest{}
-	var leaders []int32
-	for id, p := range head.Partitions {
-		if p.Leader < 0 {
-			continue
-		}
-		req := requests[p.Leader]
-		if req == nil {
-			req = kmsg.NewPtrDescribeProducersRequest()
-			t := kmsg.NewDescribeProducersRequestTopic()
-			t.Topic = head.Name
-			req.Topics = append(req.Topics, t)
-			requests[p.Leader] = req
-			leaders = append(leaders, p.Leader)
-		}
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, int32(id))
-	}
 	var rows []producerRow
-	askAll(v, leaders, func(id int32) kmsg.Request { return requests[id] }, func(_ int32, resp *kmsg.DescribeProducersResponse) {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if err := failed(p.ErrorCode, p.ErrorMessage); err != nil {
-					v.notice("Producers of partition %d are missing: %s", p.Partition, reason(err))
-				}
-				for _, one := range p.ActiveProducers {
-					rows = append(rows, producerRow{p.Partition, one.ProducerID, one.ProducerEpoch, one.LastSequence, millis(one.LastTimestamp), one.CurrentTxnStartOffset})
-				}
+	askAll(v, byLeader(head.Topic), requests.DescribeProducers, func(_ int32, partitions []requests.PartitionProducers, _ error) {
+		for _, p := range partitions {
+			if p.Err != nil {
+				v.notice("Producers of partition %d are missing: %s", p.Partition, reason(p.Err))
+			}
+			for _, one := range p.Producers {
+				rows = append(rows, producerRow{p.Partition, one.ProducerID, one.ProducerEpoch, one.LastSequence, millis(one.LastTimestamp), one.CurrentTxnStartOffset})
 			}
 		}
 	})

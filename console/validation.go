@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/internal/incident"
 )
@@ -112,15 +111,15 @@ func setValidation(v *visit) (string, error) {
 		return "", err
 	}
 	enabled := validationSettingsOf(v.PostFormValue).Enabled()
-	var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	var changes []requests.SettingChange
 	for _, setting := range validationDefaults {
 		key, byDefault := setting[0], setting[1]
 		value := cmp.Or(strings.TrimSpace(v.PostFormValue(key)), byDefault)
 		if enabled && value != byDefault {
-			changes = append(changes, settingChange(key, &value))
+			changes = append(changes, requests.Set(key, &value))
 		} else {
-			changes = append(changes, settingChange(key, nil))
+			changes = append(changes, requests.Set(key, nil))
 		}
 	}
-	return topicURL(name, "/validation?done=set"), v.alterSettings(topicResource, name, changes...)
+	return topicURL(name, "/validation?done=set"), requests.AlterSettingsOf(v.Context(), v.ownBroker(), topicResource, name, changes...)
 }

@@ -13,8 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -53,8 +55,8 @@ type visit struct {
 	who  Viewer
 	img  *metadata.Image
 	sees func(topic string) bool
-	// defaults are what holds for topics that say nothing else.
-	defaults TopicDefaults
+	// defaults are the settings of a topic that has none of its own.
+	defaults config.TopicConfig
 
 	// sentChange says that a request was sent that may have changed something.
 	sentChange atomic.Bool
@@ -64,6 +66,14 @@ type visit struct {
 }
 
 func (v *visit) cluster() Cluster { return v.site.o.Cluster }
+
+// configOf returns a topic's settings, as this broker applies them.
+func (v *visit) configOf(t *metadata.Topic) config.TopicConfig {
+	if len(t.Configs) == 0 {
+		return v.defaults
+	}
+	return v.site.o.TopicConfig(t.Configs)
+}
 
 // trimmed is a field of the form without the blanks around it.
 func (v *visit) trimmed(field string) string { return strings.TrimSpace(v.FormValue(field)) }
@@ -124,29 +134,51 @@ func (requestor) ErrorFor(code int16, message *string) error { return failed(cod
 // ownBroker is for the requests that any broker serves.
 func (v *visit) ownBroker() requestor { return requestor{v, v.site.o.BrokerID} }
 
-// askAll asks brokers side by side, each what request returns for it, and hands the answers
-// to take one after the other. A broker that does not answer is named on the page.
-func askAll[R kmsg.Response](v *visit, brokers []int32, request func(broker int32) kmsg.Request, take func(broker int32, resp R)) {
+// watched is a requestor that remembers why its broker did not respond.
+type watched struct {
+	requestor
+	silence error
+}
+
+// Request implements kmsg.Requestor.
+func (w *watched) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, _ error) {
+	resp, w.silence = w.requestor.Request(ctx, req)
+	return resp, w.silence
+}
+
+// askAll asks brokers side by side, each its own query, and hands the results to take one after the other. A broker that does not
+// respond is named on the page instead.
+func askAll[Q, R any](v *visit, queries map[int32]Q, send func(context.Context, requests.Client, Q) (R, error), take func(broker int32, result R, err error)) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, id := range brokers {
+	for id, q := range queries {
 		one := func() {
-			resp, err := ask[R](v, id, request(id))
+			broker := &watched{requestor: requestor{v, id}}
+			result, err := send(v.Context(), broker, q)
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil {
-				v.noticeNoResponse(id, err)
+			if broker.silence != nil {
+				v.noticeNoResponse(id, broker.silence)
 				return
 			}
-			take(id, resp)
+			take(id, result, err)
 		}
-		if len(brokers) == 1 {
+		if len(queries) == 1 {
 			one()
 			break
 		}
 		wg.Go(one)
 	}
 	wg.Wait()
+}
+
+// toAll has the same query for all brokers that can be asked.
+func toAll[Q any](v *visit, q Q) map[int32]Q {
+	queries := map[int32]Q{}
+	for _, id := range v.active() {
+		queries[id] = q
+	}
+	return queries
 }
 
 func (v *visit) noticeNoResponse(broker int32, err error) {

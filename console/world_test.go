@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/broker/lag"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -197,7 +199,7 @@ func (w *world) Ask(_ context.Context, _ Viewer, broker int32, req kmsg.Request)
 			for _, p := range t.Partitions {
 				rp := kmsg.NewListOffsetsResponseTopicPartition()
 				start, end := w.span(partition{t.Topic, p.Partition})
-				if rp.Partition, rp.Offset = p.Partition, end; p.Timestamp == atStart {
+				if rp.Partition, rp.Offset = p.Partition, end; p.Timestamp == requests.Earliest {
 					rp.Offset = start
 				}
 				rt.Partitions = append(rt.Partitions, rp)
@@ -255,7 +257,7 @@ func (w *world) Ask(_ context.Context, _ Viewer, broker int32, req kmsg.Request)
 func (w *world) site() *Site {
 	return New(Options{
 		Cluster: w, Version: "test", Policy: fixed(Policy{HTTPPolicy: openToAll}), Now: time.Now,
-		Defaults: func() TopicDefaults { return TopicDefaults{MinInSync: 1, Cleanup: "delete"} },
+		TopicConfig: config.Defaults().Topic,
 	})
 }
 

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
@@ -43,7 +43,9 @@ func (v *visit) recordPart(topic, field string) *recordPart {
 		Subject: v.trimmed(field + "-subject"), Version: v.trimmed(field + "-version"), Message: v.FormValue(field + "-message"),
 	}
 	if t := v.img.Topic(topic); t != nil {
-		p.plainJSON = strings.EqualFold(strings.TrimSpace(t.Configs[field+".schema.validation"]), "json")
+		if levels := v.configOf(t).SchemaValidation; levels != nil {
+			p.plainJSON = field == "key" && levels.Key == config.ValidateJSON || field == "value" && levels.Value == config.ValidateJSON
+		}
 	}
 	if !p.AsText && v.site.o.Schemas != nil {
 		p.Err = v.findSchema(p)

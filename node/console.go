@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,9 +38,7 @@ func (n *Node) console(o *Options) *console.Site {
 				n.log.Info().Str("path", path).Msg("who opens this path of the console within ten minutes is logged in")
 			},
 		},
-		Defaults: func() console.TopicDefaults {
-			return console.TopicDefaults{MinInSync: o.Config.Int("min.insync.replicas"), Cleanup: strings.Join(o.Config.List("log.cleanup.policy"), ",")}
-		},
+		TopicConfig: o.Config.Topic,
 	})
 }
 

@@ -1,7 +1,7 @@
-// Package offsetreset resets the offsets of a group, for the console, gregor group reset, and Kafka's tools for all types of groups.
+// Package offsetreset plans new offsets for a group, for the console, gregor group reset, and Kafka's tools for all types of groups.
 //
-// A reset has two steps. Request.Plan changes nothing, and fails unless every lookup has a response for every partition. Group.Commit
-// then stores exactly the planned offsets, and says what became of each partition.
+// A reset has two steps. Request.Plan changes nothing, and fails unless every lookup has a response for every partition.
+// requests.IdleGroup.Commit then stores exactly the planned offsets, and says what became of each partition.
 package offsetreset
 
 import (
@@ -9,37 +9,26 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
-
-// topicPartition has the fields of protocol.TopicPartition, which is in a higher layer.
-type topicPartition = struct {
-	Topic     string
-	Partition int32
-}
-
-// Partition is protocol.TopicPartition.
-type Partition[P any] interface {
-	~topicPartition
-	fmt.Stringer
-	Compare(P) int
-}
 
 // Lookup is ListOffsets. It returns None for a partition that has no record at or after the timestamp, and leaves out a partition for
 // which it has no response.
-type Lookup[P Partition[P]] func(partitions []P, timestamp int64) (map[P]int64, error)
+type Lookup func(partitions []protocol.TopicPartition, timestamp int64) (map[protocol.TopicPartition]int64, error)
 
 // Request describes a reset.
-type Request[P Partition[P]] struct {
-	Targets map[P]Target
+type Request struct {
+	Targets map[protocol.TopicPartition]Target
 	// Committed has all offsets that the group has in these partitions.
-	Committed map[P]int64
+	Committed map[protocol.TopicPartition]int64
 	// ShareLag has the lags of a share group. Its committed offset is its position only if all later records count as lag.
-	ShareLag map[P]int64
+	ShareLag map[protocol.TopicPartition]int64
 }
 
 // All gives each partition the same target.
-func All[P Partition[P]](partitions []P, to Target) map[P]Target {
-	targets := make(map[P]Target, len(partitions))
+func All(partitions []protocol.TopicPartition, to Target) map[protocol.TopicPartition]Target {
+	targets := make(map[protocol.TopicPartition]Target, len(partitions))
 	for _, p := range partitions {
 		targets[p] = to
 	}
@@ -47,8 +36,8 @@ func All[P Partition[P]](partitions []P, to Target) map[P]Target {
 }
 
 // Change is the plan for one partition.
-type Change[P Partition[P]] struct {
-	Partition P
+type Change struct {
+	Partition protocol.TopicPartition
 	// Old is None if the group has no offset. Wanted and New are the results of Target.In.
 	Old, Wanted, New int64
 }
@@ -66,11 +55,11 @@ func (e *ShiftError) Error() string {
 }
 
 // Plan returns a change for each partition, in their order.
-func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
+func (r Request) Plan(lookup Lookup) ([]Change, error) {
 	const latest, earliest = -1, -2
-	partitions := sorted(r.Targets)
+	partitions := slices.SortedFunc(maps.Keys(r.Targets), protocol.TopicPartition.Compare)
 	// The ends are read before the times. Otherwise a record that arrives between the two lookups would be skipped.
-	timestamps, asked := []int64{earliest, latest}, map[int64][]P{earliest: partitions, latest: partitions}
+	timestamps, asked := []int64{earliest, latest}, map[int64][]protocol.TopicPartition{earliest: partitions, latest: partitions}
 	for _, p := range partitions {
 		if to := r.Targets[p]; to.Kind == Time {
 			if asked[to.Timestamp()] == nil {
@@ -79,7 +68,7 @@ func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
 			asked[to.Timestamp()] = append(asked[to.Timestamp()], p)
 		}
 	}
-	found := map[int64]map[P]int64{}
+	found := map[int64]map[protocol.TopicPartition]int64{}
 	for _, timestamp := range timestamps {
 		offsets, err := lookup(asked[timestamp], timestamp)
 		if err != nil {
@@ -92,9 +81,9 @@ func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
 		}
 		found[timestamp] = offsets
 	}
-	changes := make([]Change[P], len(partitions))
+	changes := make([]Change, len(partitions))
 	for i, p := range partitions {
-		to, c := r.Targets[p], Change[P]{Partition: p, Old: None}
+		to, c := r.Targets[p], Change{Partition: p, Old: None}
 		if old, ok := r.Committed[p]; ok && old >= 0 {
 			c.Old = old
 		} else if to.Kind == Shift {
@@ -111,7 +100,7 @@ func (r Request[P]) Plan(lookup Lookup[P]) ([]Change[P], error) {
 }
 
 // Warning says why a plan with one target does not go where the user asked. It is empty if the plan does.
-func Warning[P Partition[P]](changes []Change[P], to Target, now time.Time) string {
+func Warning(changes []Change, to Target, now time.Time) string {
 	for _, c := range changes {
 		switch {
 		case to.Kind == Time && to.At.After(now):
@@ -124,14 +113,10 @@ func Warning[P Partition[P]](changes []Change[P], to Target, now time.Time) stri
 }
 
 // NewOffsets returns what a plan commits.
-func NewOffsets[P Partition[P]](changes []Change[P]) map[P]int64 {
-	offsets := make(map[P]int64, len(changes))
+func NewOffsets(changes []Change) map[protocol.TopicPartition]int64 {
+	offsets := make(map[protocol.TopicPartition]int64, len(changes))
 	for _, c := range changes {
 		offsets[c.Partition] = c.New
 	}
 	return offsets
-}
-
-func sorted[P Partition[P], V any](m map[P]V) []P {
-	return slices.SortedFunc(maps.Keys(m), P.Compare)
 }

@@ -1,17 +1,14 @@
 package offsetreset
 
 import (
-	"cmp"
-	"fmt"
 	"math"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
-type partition topicPartition
-
-func (p partition) String() string              { return fmt.Sprint(p.Partition) }
-func (p partition) Compare(other partition) int { return cmp.Compare(p.Partition, other.Partition) }
+type partition = protocol.TopicPartition
 
 // TestPlan plans each target for a log from 10 to 100, and then again with each lookup's response left out in turn.
 func TestPlan(t *testing.T) {
@@ -22,7 +19,7 @@ func TestPlan(t *testing.T) {
 		{Kind: Shift, N: 5}: 12, {Kind: Shift, N: math.MaxInt64}: 100, {Kind: Shift, N: math.MinInt64}: 10,
 		{Kind: Time, At: time.UnixMilli(5)}: 50, {Kind: Time, At: time.UnixMilli(9)}: 100, {Kind: Time, At: time.UnixMilli(-1)}: 10,
 	} {
-		r := Request[partition]{Targets: All([]partition{p}, to), Committed: map[partition]int64{p: 7}}
+		r := Request{Targets: All([]partition{p}, to), Committed: map[partition]int64{p: 7}}
 		for lost := 1; lost <= 4; lost++ {
 			lookups := 0
 			changes, err := r.Plan(func(_ []partition, timestamp int64) (map[partition]int64, error) {
@@ -41,7 +38,7 @@ func TestPlan(t *testing.T) {
 func TestShareGroupShiftsOnlyFromAKnownPosition(t *testing.T) {
 	var p partition
 	for lag, known := range map[int64]bool{200: true, 50: false, None: false} {
-		r := Request[partition]{Targets: All([]partition{p}, Target{Kind: Shift, N: 1}), Committed: map[partition]int64{p: 0}, ShareLag: map[partition]int64{p: lag}}
+		r := Request{Targets: All([]partition{p}, Target{Kind: Shift, N: 1}), Committed: map[partition]int64{p: 0}, ShareLag: map[partition]int64{p: lag}}
 		_, err := r.Plan(func(_ []partition, timestamp int64) (map[partition]int64, error) {
 			return map[partition]int64{p: map[int64]int64{-1: 200}[timestamp]}, nil
 		})

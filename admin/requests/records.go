@@ -3,8 +3,6 @@ package requests
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +22,7 @@ type Deletion struct {
 // Purge deletes the records before an offset in each partition, and returns the results in the order of the partitions. It fails
 // only if no leader responds, because the other leaders delete their records even if one cannot be asked.
 func Purge(ctx context.Context, c Client, before map[protocol.TopicPartition]int64, timeout time.Duration) (results []Deletion, _ error) {
-	partitions := slices.SortedFunc(maps.Keys(before), protocol.TopicPartition.Compare)
+	partitions := inOrder(before)
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Version, req.TimeoutMillis = 2, int32(timeout.Milliseconds())
 	for _, tp := range partitions {

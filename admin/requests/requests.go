@@ -1,14 +1,18 @@
-// Package requests has the administrative requests that the console, the short commands and Kafka's tools share: ACLs, quotas, SCRAM
-// credentials, the deletion of records, and abort markers. It prints nothing.
+// Package requests has the administrative requests that the console, the short commands and Kafka's tools share: those for topics,
+// settings, offsets, groups, transactions, ACLs, quotas and SCRAM credentials. It prints nothing.
 //
 // Each request has the version in which the console sends it. The commands' client chooses its own.
 package requests
 
 import (
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Client sends a request to a broker that can serve it.
@@ -35,4 +39,22 @@ func worded(c Client, err error) error {
 		return c.ErrorFor(known.Code, nil)
 	}
 	return err
+}
+
+func namesOf[T any](all []T, name func(T) string) (names []string) {
+	for _, one := range all {
+		names = append(names, name(one))
+	}
+	return names
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func inOrder(partitions map[protocol.TopicPartition]int64) []protocol.TopicPartition {
+	return slices.SortedFunc(maps.Keys(partitions), protocol.TopicPartition.Compare)
 }

@@ -33,8 +33,14 @@ func TestChangeWithoutAResultIsNotDone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	created, _, createErr := CreateTopics(ctx, c, 0, NewTopic{Topic: "orders"})
 	for name, err := range map[string]error{
-		"AddACLs": addErr, "RemoveACLs": removeErr, "Purge": deletions[0].Err,
+		"CreateTopics":    FirstError(created, createErr),
+		"DeleteTopics":    FirstError(DeleteTopics(ctx, c, 0, "orders")),
+		"AddPartitions":   FirstError(AddPartitions(ctx, c, 0, false, Growth{Topic: "orders"})),
+		"AlterSettingsOf": AlterSettingsOf(ctx, c, kmsg.ConfigResourceTypeTopic, "orders", Set("retention.ms", nil)),
+		"DeleteGroups":    DeleteGroups(ctx, c, "billing")["billing"].Err,
+		"AddACLs":         addErr, "RemoveACLs": removeErr, "Purge": deletions[0].Err,
 		"AlterQuotas":      AlterQuotas(ctx, c, Entity{{Type: "user"}}),
 		"AlterCredentials": AlterCredentials(ctx, c, "alice", nil, []Password{{sha256, "secret"}}),
 		"WriteAbortMarker": WriteAbortMarker(ctx, c, orders, Producer{}),
@@ -68,6 +74,31 @@ func TestUnusablePasswordIsNotSent(t *testing.T) {
 		c := &recorder{}
 		if err := AlterCredentials(t.Context(), c, "alice", nil, []Password{p}); outcome.Of(err) != outcome.Refused || len(c.sent) > 0 {
 			t.Errorf("%s: %d requests, and the error %v", name, len(c.sent), err)
+		}
+	}
+}
+
+// twoCoordinators splits DescribeGroups. The coordinator of the last group does not respond.
+type twoCoordinators struct{ recorder }
+
+func (*twoCoordinators) Split(_ context.Context, req kmsg.Request) []Part {
+	ids := req.(*kmsg.DescribeGroupsRequest).Groups
+	last, resp := len(ids)-1, &kmsg.DescribeGroupsResponse{}
+	for _, id := range ids[:last] { // each group is named after its protocol
+		members := []kmsg.DescribeGroupsResponseGroupMember{{MemberID: "m", MemberAssignment: []byte{1}}}
+		resp.Groups = append(resp.Groups, kmsg.DescribeGroupsResponseGroup{Group: id, ProtocolType: id, Members: members})
+	}
+	return []Part{{Response: resp}, {Request: &kmsg.DescribeGroupsRequest{Groups: ids[last:]}, Err: context.DeadlineExceeded}}
+}
+
+func TestSilentCoordinatorFailsOnlyItsGroups(t *testing.T) {
+	groups := DescribeClassicGroups(t.Context(), &twoCoordinators{}, "consumer", "connect", "silent")
+	if err := groups["silent"].Err; !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the group of the silent coordinator: %v", err)
+	}
+	for id, unreadable := range map[string]bool{"consumer": true, "connect": false} {
+		if r := groups[id]; r.Err != nil || len(r.Value.Members) != 1 || (r.Value.Unreadable != nil) != unreadable {
+			t.Errorf("%s: %+v, %v", id, r.Value, r.Err)
 		}
 	}
 }

@@ -33,13 +33,8 @@ func (a *Admin) readsGroups(ctx context.Context) bool {
 		return false
 	}
 	id := cluster.Brokers[0].NodeID
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id))}}
-	resp, err := req.RequestWith(ctx, a.Broker(id))
-	if err != nil || len(resp.Resources) == 0 {
-		return false
-	}
-	return slices.ContainsFunc(resp.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+	settings, _ := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeBroker}.Of(ctx, a.Broker(id), strconv.Itoa(int(id)))
+	return slices.ContainsFunc(settings, func(c requests.Setting) bool {
 		return strings.HasSuffix(c.Name, usergroup.ClaimSetting) && c.Value != nil && *c.Value != ""
 	})
 }

@@ -2,20 +2,19 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
-// Admin is kadm's client, extended to send raw requests too, because some responses
-// contain more information than kadm exposes.
+// Admin is the commands' client for package requests and for their own requests. It gives each request a timeout.
 type Admin struct {
-	*kadm.Client
+	kadm *kadm.Client
 	wire *kgo.Client
 	// missed are the partitions that OffsetsAt left out, each with the reason.
 	missed  map[TopicPartition]error
@@ -30,7 +29,7 @@ type Admin struct {
 
 // NewAdmin makes one of a client.
 func NewAdmin(client *kgo.Client) *Admin {
-	return &Admin{Client: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}}
+	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}}
 }
 
 // Request implements kmsg.Requestor.
@@ -38,11 +37,16 @@ func (a *Admin) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	return a.Limited(a.wire).Request(ctx, req)
 }
 
+// Split implements requests.Splitter.
+func (a *Admin) Split(ctx context.Context, req kmsg.Request) (parts []requests.Part) {
+	for _, shard := range a.RequestSharded(ctx, req) {
+		parts = append(parts, requests.Part{Broker: shard.Meta.NodeID, Request: shard.Req, Response: shard.Resp, Err: shard.Err})
+	}
+	return parts
+}
+
 // ErrorFor implements requests.Client.
 func (*Admin) ErrorFor(code int16, message *string) error { return Refusal(code, message) }
-
-// ErrUnanswered means that a response omits an item that was requested.
-var ErrUnanswered = errors.New("The broker's response lacks the requested item.")
 
 // Pause waits for a while, and reports whether the command continues.
 func Pause(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) == nil }

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/admin/requests"
 )
 
 // Fetch is one question for records, outside of a reader and its sessions.
@@ -64,7 +66,7 @@ func (a *Admin) FetchOrFail(ctx context.Context, f Fetch) (map[TopicPartition]*k
 	if err != nil || len(empty) == 0 {
 		return responses, err
 	}
-	localStarts, err := a.OffsetAnswers(ctx, empty, earliestLocal)
+	localStarts, err := a.OffsetAnswers(ctx, empty, requests.EarliestLocal)
 	if err != nil {
 		return nil, err
 	}

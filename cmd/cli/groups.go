@@ -1,32 +1,34 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/admin/requests"
 )
 
 // Groups lists groups sorted by name: all groups, or those of given types or in given states.
 // Along with an error it returns the groups of the brokers that responded.
 func (a *Admin) Groups(ctx context.Context, types, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
-	req := kmsg.NewPtrListGroupsRequest()
-	req.StatesFilter, req.TypesFilter = states, types
-	resp, err := req.RequestWith(ctx, a)
-	if resp == nil {
-		return nil, err
+	return requests.ListGroups(ctx, a, requests.GroupFilter{Types: types, States: states})
+}
+
+// GroupNames returns the names of all groups, like Groups.
+func (a *Admin) GroupNames(ctx context.Context) (names []string, _ error) {
+	groups, err := a.Groups(ctx, nil, nil)
+	for _, g := range groups {
+		names = append(names, g.Group)
 	}
-	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
-	return resp.Groups, cmp.Or(err, Refusal(resp.ErrorCode, nil))
+	return names, err
 }
 
 // ConsumerGroups is Groups for groups of consumers.
@@ -35,39 +37,13 @@ func (a *Admin) ConsumerGroups(ctx context.Context, types, states []string) ([]k
 		types = []string{"Classic", "Consumer"}
 	}
 	groups, err := a.Groups(ctx, types, states)
-	return slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return !ofConsumers(g) }), err
+	return slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return !requests.OfConsumers(g.ProtocolType) }), err
 }
 
-func ofConsumers(g kmsg.ListGroupsResponseGroup) bool {
-	return g.ProtocolType == "" || g.ProtocolType == "consumer"
-}
-
-// Group is a consumer group, of either protocol.
+// Group is a group that reads topics, with its coordinator.
 type Group struct {
-	ID, State, Assignor string
-	Coordinator         kadm.FindCoordinatorResponse
-	Members             []Member
-	// Epoch and Target, that of the assignment, are known of groups with the protocol of
-	// KIP-848 only.
-	Epoch, Target *int32
-	// Subscribed has the topics to which the members subscribe by name, in order.
-	Subscribed []string
-}
-
-// Member is one of a group.
-type Member struct {
-	ID, Instance, Client, Host string
-	// Assigned are the member's partitions, and Target those that it is to have.
-	Assigned, Target []TopicPartition
-	Epoch            *int32
-	// Upgraded says whether a member of a KIP-848 group speaks its protocol.
-	Upgraded *bool
-}
-
-// Result is the outcome for one of the groups in a request.
-type Result[T any] struct {
-	Value T
-	Err   error
+	*requests.Group
+	Coordinator kadm.FindCoordinatorResponse
 }
 
 // groupsPerRequest keeps responses small enough to arrive within the request timeout.
@@ -76,6 +52,15 @@ const groupsPerRequest = 500
 // inChunks yields each id once.
 func inChunks(ids []string, size int) iter.Seq[[]string] {
 	return slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), size)
+}
+
+// askInChunks has a result for each id.
+func askInChunks[T any](ids []string, size int, ask func(chunk []string) requests.Results[T]) requests.Results[T] {
+	results := requests.Results[T]{}
+	for chunk := range inChunks(ids, size) {
+		maps.Copy(results, ask(chunk))
+	}
+	return results
 }
 
 // Coordinators finds the coordinators of groups.
@@ -116,198 +101,76 @@ func (a *Admin) ConsumerGroup(ctx context.Context, id string) (*Group, error) {
 
 // DescribeConsumerGroups has a result for each id. It asks as Kafka's clients do: first for groups of
 // KIP-848, then for classic ones.
-func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) map[string]Result[*Group] {
-	out := groupResults{}
-	for chunk := range inChunks(ids, groupsPerRequest) {
-		coordinators := a.FindGroupCoordinators(ctx, chunk...)
+func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) requests.Results[*Group] {
+	return askInChunks(ids, groupsPerRequest, func(chunk []string) requests.Results[*Group] {
+		results, coordinators := requests.Results[*Group]{}, a.FindGroupCoordinators(ctx, chunk...)
+		var coordinated, classic []string
 		for _, id := range chunk {
-			if at, ok := coordinators[id]; ok && at.Err != nil {
-				failAll(out, Refused(at.Err), id)
+			if err := coordinators[id].Err; err != nil {
+				results.Fail(Refused(err), id)
+			} else {
+				coordinated = append(coordinated, id)
 			}
 		}
-		a.describeModern(ctx, out.pending(chunk), out)
-		a.describeClassic(ctx, out.pending(chunk), out)
-		failAll(out, ErrUnanswered, out.pending(chunk)...)
-		for _, id := range chunk {
-			if g := out[id].Value; g != nil {
-				g.Coordinator = coordinators[id]
+		described := requests.DescribeConsumerGroups(ctx, a, coordinated...)
+		for _, id := range coordinated {
+			if mayBeClassic(described[id]) {
+				classic = append(classic, id)
 			}
 		}
-	}
-	return out
-}
-
-type groupResults map[string]Result[*Group]
-
-// failAll gives each id an error as its result.
-func failAll[T any](out map[string]Result[T], err error, ids ...string) {
-	for _, id := range ids {
-		out[id] = Result[T]{Err: err}
-	}
-}
-
-// pending are the ids that have no result yet.
-func (r groupResults) pending(ids []string) []string {
-	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { _, ok := r[id]; return ok })
-}
-
-// describeModern adds no result for groups that may be classic ones.
-func (a *Admin) describeModern(ctx context.Context, ids []string, out groupResults) {
-	if len(ids) == 0 {
-		return
-	}
-	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	req.Groups = ids
-	for _, shard := range a.RequestSharded(ctx, req) {
-		resp, ok := shard.Resp.(*kmsg.ConsumerGroupDescribeResponse)
-		if !ok || resp == nil {
-			// Any other error may come from a broker that does not know the request.
-			if asked, ok := shard.Req.(*kmsg.ConsumerGroupDescribeRequest); ok && errors.Is(shard.Err, context.DeadlineExceeded) {
-				failAll(out, shard.Err, asked.Groups...)
+		maps.Copy(described, requests.DescribeClassicGroups(ctx, a, classic...))
+		for id, r := range described {
+			if r.Err == nil && !requests.OfConsumers(r.Value.Protocol) {
+				r.Err = fmt.Errorf("GroupId %s is not a consumer group (%s).", id, r.Value.Protocol)
 			}
-			continue
-		}
-		for _, d := range resp.Groups {
-			switch d.ErrorCode {
-			case 0:
-				g := &Group{ID: d.Group}
-				g.modern(&d)
-				out[d.Group] = Result[*Group]{Value: g}
-			case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code:
-			default:
-				failAll(out, Refusal(d.ErrorCode, d.ErrorMessage), d.Group)
+			if r.Err != nil {
+				results.Fail(r.Err, id)
+			} else {
+				results[id] = requests.Result[*Group]{Value: &Group{r.Value, coordinators[id]}, Err: r.Value.Unreadable}
 			}
 		}
-	}
+		return results
+	})
 }
 
-func (a *Admin) describeClassic(ctx context.Context, ids []string, out groupResults) {
-	if len(ids) == 0 {
-		return
+// mayBeClassic judges the result of ConsumerGroupDescribe. A broker that does not know the request may fail with any error but a timeout.
+func mayBeClassic(r requests.Result[*requests.Group]) bool {
+	if r.Value == nil {
+		return !errors.Is(r.Err, context.DeadlineExceeded)
 	}
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = ids
-	for _, shard := range a.RequestSharded(ctx, req) {
-		if resp, ok := shard.Resp.(*kmsg.DescribeGroupsResponse); ok && resp != nil {
-			for _, d := range resp.Groups {
-				g := &Group{ID: d.Group}
-				out[d.Group] = Result[*Group]{Value: g, Err: g.classic(&d)}
-			}
-		} else if asked, ok := shard.Req.(*kmsg.DescribeGroupsRequest); ok && shard.Err != nil {
-			failAll(out, shard.Err, asked.Groups...)
-		}
-	}
-}
-
-func (g *Group) modern(d *kmsg.ConsumerGroupDescribeResponseGroup) {
-	g.State, g.Assignor, g.Epoch, g.Target = d.State, d.AssignorName, &d.Epoch, &d.AssignmentEpoch
-	for _, m := range d.Members {
-		one := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch}
-		if m.InstanceID != nil {
-			one.Instance = *m.InstanceID
-		}
-		if m.MemberType >= 0 {
-			upgraded := m.MemberType == 1
-			one.Upgraded = &upgraded
-		}
-		one.Assigned, one.Target = partitionsOf(m.Assignment), partitionsOf(m.TargetAssignment)
-		g.subscribe(m.SubscribedTopics)
-		g.Members = append(g.Members, one)
-	}
-}
-
-func (g *Group) subscribe(topics []string) {
-	g.Subscribed = append(g.Subscribed, topics...)
-	slices.Sort(g.Subscribed)
-	g.Subscribed = slices.Compact(g.Subscribed)
-}
-
-func partitionsOf(a kmsg.Assignment) (out []TopicPartition) {
-	for _, t := range a.TopicPartitions {
-		for _, p := range t.Partitions {
-			out = append(out, TopicPartition{Topic: t.Topic, Partition: p})
-		}
-	}
-	slices.SortFunc(out, TopicPartition.Compare)
-	return out
-}
-
-func (g *Group) classic(d *kmsg.DescribeGroupsResponseGroup) error {
-	if err := Refusal(d.ErrorCode, d.ErrorMessage); err != nil {
-		return err
-	}
-	if d.ProtocolType != "" && d.ProtocolType != "consumer" {
-		return fmt.Errorf("GroupId %s is not a consumer group (%s).", g.ID, d.ProtocolType)
-	}
-	g.State, g.Assignor = d.State, d.Protocol
-	for _, m := range d.Members {
-		one := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost}
-		if m.InstanceID != nil {
-			one.Instance = *m.InstanceID
-		}
-		if subscription := kmsg.NewConsumerMemberMetadata(); subscription.ReadFrom(m.ProtocolMetadata) == nil { // empty during a rebalance
-			g.subscribe(subscription.Topics)
-		}
-		var a kmsg.ConsumerMemberAssignment
-		if len(m.MemberAssignment) > 0 {
-			if err := a.ReadFrom(m.MemberAssignment); err != nil {
-				return fmt.Errorf("the assignment of member %s: %w", m.MemberID, err)
-			}
-		}
-		for _, t := range a.Topics {
-			for _, p := range t.Partitions {
-				one.Assigned = append(one.Assigned, TopicPartition{Topic: t.Topic, Partition: p})
-			}
-		}
-		slices.SortFunc(one.Assigned, TopicPartition.Compare)
-		g.Members = append(g.Members, one)
-	}
-	return nil
-}
-
-// Partitions are those that are assigned to the members.
-func (g *Group) Partitions() (out []TopicPartition) {
-	for _, m := range g.Members {
-		out = append(out, m.Assigned...)
-	}
-	return out
+	return errors.Is(r.Err, kerr.GroupIDNotFound) || errors.Is(r.Err, kerr.UnsupportedVersion)
 }
 
 // Committed are the offsets that a group has; none where there is no such group.
-func (a *Admin) Committed(ctx context.Context, id string) (map[TopicPartition]kadm.Offset, error) {
+func (a *Admin) Committed(ctx context.Context, id string) (map[TopicPartition]requests.Committed, error) {
 	r := a.CommittedOfGroups(ctx, []string{id})[id]
 	return r.Value, r.Err
 }
 
 // CommittedOfGroups is Committed for many groups. It has a result for each id.
-func (a *Admin) CommittedOfGroups(ctx context.Context, ids []string) map[string]Result[map[TopicPartition]kadm.Offset] {
-	out := map[string]Result[map[TopicPartition]kadm.Offset]{}
-	for chunk := range inChunks(ids, groupsPerRequest) {
-		fetched := a.FetchManyOffsets(ctx, chunk...)
-		for _, id := range chunk {
-			r := Result[map[TopicPartition]kadm.Offset]{Err: ErrUnanswered}
-			if of, ok := fetched[id]; ok {
-				r.Value, r.Err = committedIn(of)
-			}
-			out[id] = r
-		}
+func (a *Admin) CommittedOfGroups(ctx context.Context, ids []string) requests.Results[map[TopicPartition]requests.Committed] {
+	fetched := askInChunks(ids, groupsPerRequest, func(chunk []string) requests.Results[[]requests.Committed] {
+		return requests.CommittedOffsets(ctx, a, nil, chunk...)
+	})
+	out := requests.Results[map[TopicPartition]requests.Committed]{}
+	for id, r := range fetched {
+		offsets, err := committedIn(r)
+		out[id] = requests.Result[map[TopicPartition]requests.Committed]{Value: offsets, Err: err}
 	}
 	return out
 }
 
-func committedIn(resp kadm.FetchOffsetsResponse) (map[TopicPartition]kadm.Offset, error) {
-	if err := Refused(resp.Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, err
+func committedIn(r requests.Result[[]requests.Committed]) (map[TopicPartition]requests.Committed, error) {
+	if r.Err != nil && !errors.Is(r.Err, kerr.GroupIDNotFound) {
+		return nil, r.Err
 	}
-	out := map[TopicPartition]kadm.Offset{}
-	for topic, partitions := range resp.Fetched {
-		for p, o := range partitions {
-			if o.Err != nil && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) && !errors.Is(o.Err, kerr.UnknownTopicID) {
-				return nil, Refused(o.Err)
-			}
-			if o.Err == nil && o.At >= 0 {
-				out[TopicPartition{Topic: topic, Partition: p}] = o.Offset
-			}
+	out := map[TopicPartition]requests.Committed{}
+	for _, o := range r.Value {
+		if o.Err != nil && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) && !errors.Is(o.Err, kerr.UnknownTopicID) {
+			return nil, o.Err
+		}
+		if o.Err == nil && o.At >= 0 {
+			out[o.TopicPartition] = o
 		}
 	}
 	return out, nil
@@ -315,7 +178,7 @@ func committedIn(resp kadm.FetchOffsetsResponse) (map[TopicPartition]kadm.Offset
 
 // PrepareLag fetches the groups' committed offsets, and lets OffsetsAt ask once for the partitions of all
 // groups. The ends of the partitions are read later than the offsets, so no lag is negative.
-func (a *Admin) PrepareLag(ctx context.Context, groups []*Group) map[string]Result[map[TopicPartition]kadm.Offset] {
+func (a *Admin) PrepareLag(ctx context.Context, groups []*Group) requests.Results[map[TopicPartition]requests.Committed] {
 	var ids []string
 	var partitions []TopicPartition
 	for _, g := range groups {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -21,10 +21,8 @@ type TopicPartition = protocol.TopicPartition
 
 // Times that stand for places in a log.
 const (
-	Latest   = -1
-	Earliest = -2
-	// earliestLocal is the first offset that the leader has on disk.
-	earliestLocal = -4
+	Latest   = requests.Latest
+	Earliest = requests.Earliest
 	// LastStable is the end for readers of committed records. The protocol has no time for it.
 	LastStable = math.MinInt64
 )
@@ -70,72 +68,27 @@ func halfOf(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// OffsetAnswer is what a broker says of one partition.
-type OffsetAnswer struct {
-	Topic string
-	kmsg.ListOffsetsResponseTopicPartition
-}
-
 // OffsetAnswers asks for the offset at a time in each partition. One whose leader cannot be
 // asked has an error of its own.
-func (a *Admin) OffsetAnswers(ctx context.Context, partitions []TopicPartition, time int64) (out []OffsetAnswer, _ error) {
+func (a *Admin) OffsetAnswers(ctx context.Context, partitions []TopicPartition, time int64) ([]requests.Offset, error) {
 	if len(partitions) == 0 {
 		return nil, nil
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
+	q, client := requests.OffsetQuery{Times: map[TopicPartition]int64{}}, *a
 	if time == LastStable {
-		req.IsolationLevel, time = 1, Latest
+		q.Committed, time = true, Latest
+	} else if time >= 0 && a.searchTimeout != 0 {
+		q.Timeout, client.timeout = a.searchTimeout, a.searchTimeout
 	}
-	for _, s := range slices.Compact(slices.SortedFunc(slices.Values(partitions), TopicPartition.Compare)) {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != s.Topic {
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = s.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = s.Partition, time
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
+	for _, tp := range partitions {
+		q.Times[tp] = time
 	}
 	// If the caller has a deadline of its own, a leader that hangs must leave time for the caller's other requests.
 	asking, cancel := halfOf(ctx)
 	defer cancel()
-	for _, shard := range a.listOffsets(asking, req, time) {
-		if ctx.Err() != nil {
-			return nil, cmp.Or(shard.Err, ctx.Err())
-		}
-		if resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse); ok && shard.Err == nil {
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					out = append(out, OffsetAnswer{t.Topic, p})
-				}
-			}
-			continue
-		}
-		asked, ok := shard.Req.(*kmsg.ListOffsetsRequest)
-		if !ok {
-			return nil, shard.Err
-		}
-		out = append(out, failedOffsets(asked, shard.Err)...)
+	offsets, err := requests.ListOffsets(asking, &client, q)
+	if ctx.Err() != nil {
+		return nil, cmp.Or(err, ctx.Err())
 	}
-	return out, nil
-}
-
-// failedOffsets returns an error result for each partition of a request that has failed.
-func failedOffsets(req *kmsg.ListOffsetsRequest, err error) (out []OffsetAnswer) {
-	code := kerr.LeaderNotAvailable.Code
-	if known := (*kerr.Error)(nil); errors.As(err, &known) {
-		code = known.Code
-	} else if errors.Is(err, context.DeadlineExceeded) {
-		code = kerr.RequestTimedOut.Code
-	}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			a := kmsg.NewListOffsetsResponseTopicPartition()
-			a.Partition, a.ErrorCode = p.Partition, code
-			out = append(out, OffsetAnswer{t.Topic, a})
-		}
-	}
-	return out
+	return offsets, nil
 }

@@ -55,7 +55,7 @@ func otherCluster(address, found, wanted string) error {
 
 // differsFrom says why an HTTP port is not in the cluster of the servers, or returns "" if nothing shows that.
 func (w *Web) differsFrom(ctx context.Context, servers *Web, role ServersRole) string {
-	ctx, cancel := withHalfTheTime(ctx)
+	ctx, cancel := halfOf(ctx)
 	defer cancel()
 	id, _ := w.identify(ctx) // the command's own request reports a port that fails
 	if id.clusterID != "" && id.clusterID != servers.clusterID {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/url"
 	"strings"
-	"time"
 )
 
 // ServersRole says what the bootstrap servers mean to a command that has an HTTP address.
@@ -66,7 +65,7 @@ func (s *Session) OpenWebAt(ctx context.Context, address string, props Propertie
 	if err != nil || role == ServersUnnamed || named == "" {
 		return w, err
 	}
-	asking, cancel := withHalfTheTime(ctx)
+	asking, cancel := halfOf(ctx) // a firewall may drop the packets
 	defer cancel()
 	servers, conn, err := s.OpenWebOnOneConnection(asking, props)
 	switch {
@@ -85,14 +84,6 @@ func (s *Session) OpenWebAt(ctx context.Context, address string, props Propertie
 	}
 	w.clusterID = servers.clusterID
 	return w, nil
-}
-
-// withHalfTheTime leaves time for the next step, because a firewall may drop the packets of this one.
-func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok {
-		return context.WithTimeout(ctx, time.Until(deadline)/2)
-	}
-	return context.WithCancel(ctx)
 }
 
 func schemeFor(props Properties) string {

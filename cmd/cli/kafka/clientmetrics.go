@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -96,7 +97,7 @@ func runClientMetrics(ctx context.Context, c *call) error {
 	}
 	for _, name := range names {
 		fmt.Fprintf(c.Out, "Client metrics configs for %s are:\n", name)
-		configs, err := clientMetricsOf(ctx, admin, name)
+		configs, err := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeClientMetrics}.Of(ctx, admin, name)
 		if err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func (c *call) alterClientMetrics(ctx context.Context, admin *cli.Admin, name st
 	if c.has("generate-name") {
 		name = rand.Text()[:22]
 	}
-	var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	var changes []requests.SettingChange
 	for _, o := range []struct{ option, key string }{{"interval", "interval.ms"}, {"metrics", "metrics"}, {"match", "match"}} {
 		if !c.has(o.option) {
 			continue
@@ -124,14 +125,13 @@ func (c *call) alterClientMetrics(ctx context.Context, admin *cli.Admin, name st
 		if _, err := strconv.ParseInt(value, 10, 32); err != nil && value != "" && o.option == "interval" {
 			return wrongArgument("Invalid interval value. Enter an integer, or leave empty to reset.")
 		}
-		change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		change.Name, change.Value = o.key, &value
+		change := requests.Set(o.key, &value)
 		if value == "" {
-			change.Op = kmsg.IncrementalAlterConfigOpDelete
+			change = requests.Set(o.key, nil)
 		}
 		changes = append(changes, change)
 	}
-	if err := changeClientMetrics(ctx, admin, name, changes); err != nil {
+	if err := requests.AlterSettingsOf(ctx, admin, kmsg.ConfigResourceTypeClientMetrics, name, changes...); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Out, "Altered client metrics config for %s.\n", name)
@@ -140,56 +140,19 @@ func (c *call) alterClientMetrics(ctx context.Context, admin *cli.Admin, name st
 
 // deleteClientMetrics takes all settings away: a subscription without any is none.
 func (c *call) deleteClientMetrics(ctx context.Context, admin *cli.Admin, name string) error {
-	configs, err := clientMetricsOf(ctx, admin, name)
+	configs, err := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeClientMetrics}.Of(ctx, admin, name)
 	if err != nil {
 		return err
 	}
-	var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	var changes []requests.SettingChange
 	for _, e := range configs {
-		change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		change.Name, change.Op = e.Name, kmsg.IncrementalAlterConfigOpDelete
-		changes = append(changes, change)
+		changes = append(changes, requests.Set(e.Name, nil))
 	}
-	if err := changeClientMetrics(ctx, admin, name, changes); err != nil {
+	if err := requests.AlterSettingsOf(ctx, admin, kmsg.ConfigResourceTypeClientMetrics, name, changes...); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Out, "Deleted client metrics config for %s.\n", name)
 	return nil
-}
-
-func changeClientMetrics(ctx context.Context, admin *cli.Admin, name string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	one := kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName, one.Configs = kmsg.ConfigResourceTypeClientMetrics, name, changes
-	req.Resources = append(req.Resources, one)
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func clientMetricsOf(ctx context.Context, admin *cli.Admin, name string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeClientMetrics, name
-	req.Resources = append(req.Resources, one)
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range resp.Resources {
-		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		configs = append(configs, r.Configs...)
-	}
-	return configs, nil
 }
 
 func subscriptions(ctx context.Context, admin *cli.Admin) (names []string, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -341,7 +342,7 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 		}
 		var unknown []string
 		for _, key := range append(slices.Clone(remove), slices.Sorted(maps.Keys(add))...) {
-			if !slices.ContainsFunc(found[e], func(f kmsg.DescribeConfigsResponseResourceConfig) bool { return f.Name == key }) {
+			if !slices.ContainsFunc(found[e], func(f requests.Setting) bool { return f.Name == key }) {
 				unknown = append(unknown, key)
 			}
 		}
@@ -349,31 +350,14 @@ func alterConfigs(ctx context.Context, c *call, admin *cli.Admin, t *target) err
 			return &exception{invalidConfiguration, "Invalid broker logger(s): " + strings.Join(unknown, ",")}
 		}
 	}
-	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = resourceTypes[e.kind], e.name
-	op := func(key string, op kmsg.IncrementalAlterConfigOp, value *string) {
-		o := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		o.Name, o.Op, o.Value = key, op, value
-		resource.Configs = append(resource.Configs, o)
-	}
+	var changes []requests.SettingChange
 	for _, key := range remove {
-		op(key, kmsg.IncrementalAlterConfigOpDelete, nil)
+		changes = append(changes, requests.Set(key, nil))
 	}
 	for _, key := range slices.Sorted(maps.Keys(add)) {
-		op(key, kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(add[key]))
+		changes = append(changes, requests.Set(key, new(add[key])))
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return requests.AlterSettingsOf(ctx, admin, resourceTypes[e.kind], e.name, changes...)
 }
 
 var resourceTypes = map[string]kmsg.ConfigResourceType{

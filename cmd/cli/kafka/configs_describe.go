@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -132,11 +134,11 @@ func entitiesOf(ctx context.Context, admin *cli.Admin, kind string) (out []entit
 		}
 		names = listed.Names()
 		if kind == "groups" {
-			groups, err := admin.ListGroups(ctx)
+			groups, err := admin.GroupNames(ctx)
 			if err != nil {
 				return nil, cli.Refused(err)
 			}
-			names = append(names, groups.Groups()...)
+			names = append(names, groups...)
 		}
 	}
 	slices.Sort(names)
@@ -146,26 +148,29 @@ func entitiesOf(ctx context.Context, admin *cli.Admin, kind string) (out []entit
 	return out, nil
 }
 
-// entityConfigs describes the configurations of entities, in order of their names.
-func entityConfigs(ctx context.Context, admin *cli.Admin, entities []entity) (map[entity][]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.IncludeSynonyms = true
+// entityConfigs describes the configurations of entities of one kind.
+func entityConfigs(ctx context.Context, admin *cli.Admin, entities []entity) (map[entity][]requests.Setting, error) {
+	if len(entities) == 0 {
+		return nil, nil
+	}
+	var names []string
 	for _, e := range entities {
-		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName = resourceTypes[e.kind], e.name
-		req.Resources = append(req.Resources, r)
+		names = append(names, e.name)
 	}
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return nil, err
+	described, err := sortedSettings(ctx, admin, requests.SettingsQuery{Kind: resourceTypes[entities[0].kind], Synonyms: true}, names)
+	out := map[entity][]requests.Setting{}
+	for _, e := range entities {
+		out[e] = described[e.name].Value
 	}
-	out := map[entity][]kmsg.DescribeConfigsResponseResourceConfig{}
-	for _, r := range resp.Resources {
-		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		slices.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
-		out[entity{entities[0].kind, r.ResourceName}] = r.Configs
+	return out, err
+}
+
+// sortedSettings sorts the settings of each resource by name. It fails unless all resources are described.
+func sortedSettings(ctx context.Context, admin *cli.Admin, q requests.SettingsQuery, names []string) (requests.Results[[]requests.Setting], error) {
+	described, err := q.Describe(ctx, admin, names...)
+	for _, name := range names {
+		err = cmp.Or(err, described[name].Err)
+		slices.SortFunc(described[name].Value, func(a, b requests.Setting) int { return strings.Compare(a.Name, b.Name) })
 	}
-	return out, nil
+	return described, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -169,14 +170,11 @@ func (k groupKind) delete(ctx context.Context, c *call, admin *cli.Admin, ids []
 	var done []string
 	wanted := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return failed[id] != nil })
 	for chunk := range slices.Chunk(wanted, groupsPerRequest) {
-		deleted, err := admin.DeleteGroups(ctx, distinct(chunk)...)
+		deleted := requests.DeleteGroups(ctx, admin, distinct(chunk)...)
 		for _, id := range chunk {
-			switch r, responded := deleted[id]; {
-			case !responded:
-				failed[id] = cli.Refused(cmp.Or(err, cli.ErrUnanswered))
-			case r.Err != nil:
-				failed[id] = cli.Refused(r.Err)
-			default:
+			if err := deleted[id].Err; err != nil {
+				failed[id] = err
+			} else {
 				done = append(done, "'"+id+"'")
 			}
 		}

@@ -9,8 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -30,12 +29,12 @@ func describeGroups(ctx context.Context, c *call, admin *cli.Admin) error {
 			consumerGroups.report(c, err)
 			continue
 		}
-		slices.SortFunc(g.Members, func(a, b cli.Member) int {
+		slices.SortFunc(g.Members, func(a, b requests.Member) int {
 			return cmp.Or(cmp.Compare(len(b.Assigned), len(a.Assigned)), strings.Compare(a.ID, b.ID))
 		})
 		groups = append(groups, g)
 	}
-	var committed map[string]cli.Result[map[cli.TopicPartition]kadm.Offset]
+	var committed requests.Results[map[cli.TopicPartition]requests.Committed]
 	if c.given("members", "state") == 0 {
 		committed = admin.PrepareLag(ctx, groups)
 	}
@@ -88,7 +87,7 @@ func table(c *call, widths []int, rows [][]string) {
 	}
 }
 
-func (g group) printOffsets(ctx context.Context, c *call, admin *cli.Admin, committed map[cli.TopicPartition]kadm.Offset) error {
+func (g group) printOffsets(ctx context.Context, c *call, admin *cli.Admin, committed map[cli.TopicPartition]requests.Committed) error {
 	loose := maps.Clone(committed)
 	all := slices.Collect(maps.Keys(committed))
 	for _, m := range g.Members {

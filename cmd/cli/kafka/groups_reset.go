@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 	"github.com/gregor-broker/gregor/internal/overlap"
@@ -203,7 +203,7 @@ func quoted(field string) string {
 }
 
 // newOffsets finds where a group goes on from.
-func (c *call) newOffsets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (map[cli.TopicPartition]int64, error) {
+func (c *call) newOffsets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]requests.Committed) (map[cli.TopicPartition]int64, error) {
 	targets, err := c.resetTargets(ctx, admin, id, committed)
 	if err != nil || targets == nil {
 		return nil, err
@@ -221,7 +221,7 @@ func (c *call) newOffsets(ctx context.Context, admin *cli.Admin, id string, comm
 }
 
 // warnOfAdjustment says why a partition does not get the offset that was asked for.
-func (c *call) warnOfAdjustment(change reset.Change, kind offsetreset.Kind) {
+func (c *call) warnOfAdjustment(change offsetreset.Change, kind offsetreset.Kind) {
 	switch tp := change.Partition; {
 	case kind == offsetreset.Time && change.Wanted == offsetreset.None:
 		out := c.Out
@@ -242,7 +242,7 @@ func (c *call) warnOfAdjustment(change reset.Change, kind offsetreset.Kind) {
 type resetTargets = map[cli.TopicPartition]offsetreset.Target
 
 // checkScopesAgree fails if --all-topics means other partitions than those of --topic, which are sorted.
-func (c *call) checkScopesAgree(id string, named []cli.TopicPartition, committed map[cli.TopicPartition]kadm.Offset) error {
+func (c *call) checkScopesAgree(id string, named []cli.TopicPartition, committed map[cli.TopicPartition]requests.Committed) error {
 	if c.given("all-topics", "topic") == 2 && !slices.Equal(partitionsIn(committed), named) {
 		return misused("The named topics differ from all topics of the group '%s'. Leave out one of the two options.", id)
 	}
@@ -250,7 +250,7 @@ func (c *call) checkScopesAgree(id string, named []cli.TopicPartition, committed
 }
 
 // checkDeletionScopes ignores the named partitions without an offset, in which a deletion changes nothing.
-func (c *call) checkDeletionScopes(ctx context.Context, admin *cli.Admin, committed map[cli.TopicPartition]kadm.Offset) error {
+func (c *call) checkDeletionScopes(ctx context.Context, admin *cli.Admin, committed map[cli.TopicPartition]requests.Committed) error {
 	named, _, err := c.spots(ctx, admin)
 	if err != nil {
 		return err
@@ -262,7 +262,7 @@ func (c *call) checkDeletionScopes(ctx context.Context, admin *cli.Admin, commit
 }
 
 // resetTargets is nil for a group that --from-file does not have.
-func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]kadm.Offset) (_ resetTargets, err error) {
+func (c *call) resetTargets(ctx context.Context, admin *cli.Admin, id string, committed map[cli.TopicPartition]requests.Committed) (_ resetTargets, err error) {
 	var spots []cli.TopicPartition
 	switch {
 	case c.has("all-topics") && !c.has("topic"):

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -22,7 +23,7 @@ func (c *call) withAdmin(ctx context.Context, run func(context.Context, *cli.Adm
 
 // controlPlane takes the requests that the controller decides. Controllers do not answer
 // Metadata, by which the client finds its way, so they are asked at the addresses that were given.
-func (c *call) controlPlane(admin *cli.Admin) kmsg.Requestor {
+func (c *call) controlPlane(admin *cli.Admin) requests.Client {
 	if c.has("bootstrap-controller") {
 		var nodes firstToRespond
 		for _, seed := range admin.Wire().SeedBrokers() {
@@ -44,6 +45,9 @@ func (nodes firstToRespond) Request(ctx context.Context, req kmsg.Request) (resp
 	}
 	return resp, err
 }
+
+// ErrorFor implements requests.Client.
+func (firstToRespond) ErrorFor(code int16, message *string) error { return cli.Refusal(code, message) }
 
 func askAPIVersions(ctx context.Context, node kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -125,8 +126,8 @@ func (c *call) endsOrCreate(ctx context.Context, topic string) (map[int32]kgo.Of
 	listed, err := admin.ListEndOffsets(ctx, topic)
 	if err = cmp.Or(err, listed.Error()); errors.Is(err, kerr.UnknownTopicOrPartition) {
 		fmt.Fprintf(c.Out, "Topic \"%s\" does not exist. Will create topic with 1 partition(s) and replication factor = 1\n", topic)
-		_, err := admin.CreateTopic(ctx, 1, 1, nil, topic)
-		return map[int32]kgo.Offset{0: kgo.NewOffset().At(0)}, err
+		changes, _, err := requests.CreateTopics(ctx, admin, changeTimeout, requests.NewTopic{Topic: topic, NumPartitions: 1, ReplicationFactor: 1})
+		return map[int32]kgo.Offset{0: kgo.NewOffset().At(0)}, requests.FirstError(changes, err)
 	}
 	ends := map[int32]kgo.Offset{}
 	for id, end := range listed[topic] {

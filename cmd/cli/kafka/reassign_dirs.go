@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -109,7 +110,7 @@ func (r *reassigner) moveDir(ctx context.Context, one brokerReplica, dir string)
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cli.ErrUnanswered
+		return outcome.ErrNoResponse
 	}
 	return cli.Refusal(resp.Topics[0].Partitions[0].ErrorCode, nil)
 }

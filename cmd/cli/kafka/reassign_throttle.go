@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -82,7 +81,7 @@ func (r *reassigner) unthrottle(ctx context.Context) error {
 	if r.has("preserve-throttles") {
 		return nil
 	}
-	var changes []kmsg.IncrementalAlterConfigsRequestResource
+	var changes []requests.Alteration
 	if r.has("bootstrap-controller") {
 		fmt.Fprintln(r.Err, "Warning: broker-level throttles stay, because only brokers clear them. Run --verify with --bootstrap-server.")
 	} else {
@@ -105,7 +104,7 @@ func (r *reassigner) unthrottle(ctx context.Context) error {
 	return r.configure(ctx, changes)
 }
 
-func brokerChanges(brokers []int32, values map[string]*string) (out []kmsg.IncrementalAlterConfigsRequestResource) {
+func brokerChanges(brokers []int32, values map[string]*string) (out []requests.Alteration) {
 	for _, id := range brokers {
 		out = append(out, configChange(kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), values))
 	}
@@ -113,30 +112,17 @@ func brokerChanges(brokers []int32, values map[string]*string) (out []kmsg.Incre
 }
 
 // configChange sets keys, and deletes those whose value is nil.
-func configChange(kind kmsg.ConfigResourceType, name string, values map[string]*string) kmsg.IncrementalAlterConfigsRequestResource {
-	change := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+func configChange(kind kmsg.ConfigResourceType, name string, values map[string]*string) requests.Alteration {
+	change := requests.Alteration{ResourceType: kind, ResourceName: name}
 	for key, value := range values {
-		op := kmsg.IncrementalAlterConfigOpSet
-		if value == nil {
-			op = kmsg.IncrementalAlterConfigOpDelete
-		}
-		change.Configs = append(change.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: op, Value: value})
+		change.Configs = append(change.Configs, requests.Set(key, value))
 	}
 	return change
 }
 
-func (r *reassigner) configure(ctx context.Context, changes []kmsg.IncrementalAlterConfigsRequestResource) error {
+func (r *reassigner) configure(ctx context.Context, changes []requests.Alteration) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = changes
-	resp, err := req.RequestWith(ctx, r.controlPlane(r.cluster))
-	if err != nil {
-		return err
-	}
-	for _, one := range resp.Resources {
-		err = cmp.Or(err, cli.Refusal(one.ErrorCode, one.ErrorMessage))
-	}
-	return err
+	return requests.FirstError(requests.AlterSettings(ctx, r.controlPlane(r.cluster), false, changes...))
 }

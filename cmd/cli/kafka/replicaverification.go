@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -136,7 +137,7 @@ func (v *verifier) ask(ctx context.Context) map[cli.TopicPartition][]replicaResp
 	out := map[cli.TopicPartition][]replicaResponse{}
 	for _, broker := range brokers {
 		for _, tp := range partitionsIn(hosted[broker]) {
-			p, err := results[broker].partitions[tp], cmp.Or(results[broker].err, cli.ErrUnanswered)
+			p, err := results[broker].partitions[tp], cmp.Or(results[broker].err, outcome.ErrNoResponse)
 			if p != nil {
 				err = cli.Refusal(p.ErrorCode, nil)
 			}

@@ -263,7 +263,6 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 	c.adminProperties = props
 	admin := cli.NewAdmin(client)
 	admin.SetRequestTimeout(wait)
-	admin.SetTimeoutMillis(int32(min(wait, 30*time.Second).Milliseconds()))
 	return admin, func() {
 		if err := admin.Incomplete(); err != nil {
 			c.complain("Error: %v", err)

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
@@ -88,9 +89,9 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
 	}
-	current := map[cli.TopicPartition]kadm.Offset{}
+	current := map[cli.TopicPartition]requests.Committed{}
 	for tp, p := range starts {
-		current[tp] = kadm.Offset{At: p.StartOffset}
+		current[tp] = requests.Committed{At: p.StartOffset}
 	}
 	offsets, err := c.newOffsets(ctx, admin, id, current)
 	c.warnOfSkippedGroups([]string{id})
@@ -123,7 +124,7 @@ func deleteShareOffsets(ctx context.Context, c *call, admin *cli.Admin) (err err
 	}
 	results := map[string]error{}
 	for _, topic := range distinct(c.values["topic"]) {
-		req.Topics, results[topic] = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic}), cli.ErrUnanswered
+		req.Topics, results[topic] = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic}), outcome.ErrNoResponse
 	}
 	resp, err := req.RequestWith(ctx, admin)
 	if err != nil {

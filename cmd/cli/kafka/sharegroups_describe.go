@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
 // sharePartitions are where a share group stands. With a partition's error it returns the others.
-func sharePartitions(offsets cli.Result[cli.ShareOffsets]) (map[cli.TopicPartition]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, error) {
+func sharePartitions(offsets requests.Result[requests.ShareOffsets]) (map[cli.TopicPartition]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, error) {
 	out, err := map[cli.TopicPartition]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{}, offsets.Err
 	for _, t := range offsets.Value {
 		for _, p := range t.Partitions {
@@ -34,7 +35,7 @@ func describeShareGroups(ctx context.Context, c *call, admin *cli.Admin) error {
 	described := admin.DescribeShareGroups(ctx, ids)
 	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return described[id].Err != nil })
 	coordinators := c.coordinators(ctx, admin, found)
-	var offsets map[string]cli.Result[cli.ShareOffsets]
+	var offsets requests.Results[requests.ShareOffsets]
 	if c.given("members", "state") == 0 {
 		offsets = admin.OffsetsOfShareGroups(ctx, found)
 	}
@@ -68,7 +69,7 @@ func printShareGroup(c *call, g *kmsg.ShareGroupDescribeResponseGroup, coordinat
 	return nil
 }
 
-func printShareOffsets(c *call, id string, fetched cli.Result[cli.ShareOffsets]) error {
+func printShareOffsets(c *call, id string, fetched requests.Result[requests.ShareOffsets]) error {
 	offsets, err := sharePartitions(fetched)
 	if len(offsets) == 0 {
 		if err == nil {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -97,7 +97,7 @@ func (c *call) application(ctx context.Context, admin *cli.Admin, id string) (ap
 	return applicationOf(admin.DescribeStreamsGroups(ctx, []string{id}, c.has("topology"))[id])
 }
 
-func applicationOf(g cli.Result[*cli.StreamsGroup]) (application, error) {
+func applicationOf(g requests.Result[*requests.StreamsGroup]) (application, error) {
 	if g.Err == nil && g.Value.Topology == nil {
 		g.Value.Topology = new(kmsg.StreamsGroupDescribeResponseGroupTopology)
 	}
@@ -111,10 +111,10 @@ func (g application) isInput(topic string) bool {
 }
 
 // offsets are those that the group has committed: with --all-input-topics, only in its source topics.
-func (g application) offsets(ctx context.Context, c *call, admin *cli.Admin) (map[cli.TopicPartition]kadm.Offset, error) {
+func (g application) offsets(ctx context.Context, c *call, admin *cli.Admin) (map[cli.TopicPartition]requests.Committed, error) {
 	committed, err := admin.Committed(ctx, g.Group)
 	if c.has("all-input-topics") {
-		maps.DeleteFunc(committed, func(tp cli.TopicPartition, _ kadm.Offset) bool { return !g.isInput(tp.Topic) })
+		maps.DeleteFunc(committed, func(tp cli.TopicPartition, _ requests.Committed) bool { return !g.isInput(tp.Topic) })
 	}
 	return committed, err
 }
@@ -161,7 +161,7 @@ func (c *call) deleteInternalTopics(ctx context.Context, admin *cli.Admin, id st
 	if len(topics) == 0 {
 		return false
 	}
-	deleted, err := admin.DeleteTopics(ctx, topics...)
+	deleted, err := requests.DeleteTopics(ctx, admin, changeTimeout, topics...)
 	for _, t := range deleted {
 		if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			err = cmp.Or(err, t.Err)
@@ -308,9 +308,9 @@ func ownerOf(ctx context.Context, admin *cli.Admin, planned []streamsReset, topi
 	if topics, err := admin.Topics(ctx, topic); err != nil || !topics.Has(topic) {
 		return -1, err
 	}
-	groups, err := admin.ListGroups(ctx)
+	groups, err := admin.GroupNames(ctx)
 	owner := ""
-	for id := range groups {
+	for _, id := range groups {
 		if strings.HasPrefix(topic, id+"-") && len(id) > len(owner) {
 			owner = id
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -20,7 +21,7 @@ func describeStreamsGroups(ctx context.Context, c *call, admin *cli.Admin) error
 	var active []*cli.Group
 	for _, id := range ids {
 		if g, err := applicationOf(described[id]); err == nil && len(g.Members) > 0 && c.given("members", "state", "topology") == 0 {
-			active = append(active, &cli.Group{ID: id, Members: []cli.Member{{Assigned: g.inputs()}}})
+			active = append(active, &cli.Group{Group: &requests.Group{ID: id, Members: []requests.Member{{Assigned: g.inputs()}}}})
 		}
 	}
 	committed := admin.PrepareLag(ctx, active)
@@ -102,10 +103,10 @@ func (g application) inputs() []cli.TopicPartition {
 	for _, m := range g.Members {
 		tasks = append(tasks, m.Assignment.ActiveTasks...)
 	}
-	return slices.Compact(cli.TaskInputs(g.Topology, tasks))
+	return slices.Compact(requests.TaskInputs(g.StreamsGroupDescribeResponseGroup, tasks))
 }
 
-func (g application) printOffsets(ctx context.Context, c *call, admin *cli.Admin, committed cli.Result[map[cli.TopicPartition]kadm.Offset]) error {
+func (g application) printOffsets(ctx context.Context, c *call, admin *cli.Admin, committed requests.Result[map[cli.TopicPartition]requests.Committed]) error {
 	partitions := g.inputs()
 	starts, noStarts := admin.OffsetsAt(ctx, partitions, cli.Earliest)
 	ends, noEnds := admin.OffsetsAt(ctx, partitions, cli.Latest)

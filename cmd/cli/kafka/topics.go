@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -185,23 +187,18 @@ func createTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 		}
 		topic.NumPartitions = int32(n)
 	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 30_000, []kmsg.CreateTopicsRequestTopic{topic}
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
+	changes, _, err := requests.CreateTopics(ctx, admin, changeTimeout, topic)
+	if err = requests.FirstError(changes, err); c.has("if-not-exists") && errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
+	} else if err != nil {
 		return err
-	}
-	for _, t := range resp.Topics {
-		if err := cli.Refusal(t.ErrorCode, t.ErrorMessage); err != nil {
-			if c.has("if-not-exists") && errors.Is(err, kerr.TopicAlreadyExists) {
-				return nil
-			}
-			return err
-		}
 	}
 	fmt.Fprintf(c.Out, "Created topic %s.\n", name)
 	return nil
 }
+
+// changeTimeout is how long a broker may take for a change of topics.
+const changeTimeout = 30 * time.Second
 
 func createdReplicas(c *call) (out []kmsg.CreateTopicsRequestTopicReplicaAssignment, _ error) {
 	lists, err := c.replicas()
@@ -315,8 +312,7 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 	if err != nil || len(topics) == 0 {
 		return err
 	}
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis = 30_000
+	var growths []requests.Growth
 	// A pattern such as .* is meant for the applications' topics. More partitions for a coordinator's topic would lose its state.
 	forApplications := slices.ContainsFunc(topics, func(t kadm.TopicDetail) bool { return !internal(t.Topic) })
 	for _, t := range topics {
@@ -324,8 +320,7 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 			fmt.Fprintf(c.Err, "WARNING: %s keeps its partitions, because their number decides where its coordinator finds each key.\n", t.Topic)
 			continue
 		}
-		grown := kmsg.NewCreatePartitionsRequestTopic()
-		grown.Topic, grown.Count = t.Topic, int32(count)
+		grown := requests.Growth{Topic: t.Topic, Count: int32(count)}
 		if len(assigned) > 0 {
 			// The broker rejects a list that is too short, but would choose the replicas itself for null.
 			grown.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{}
@@ -335,23 +330,20 @@ func alterTopic(ctx context.Context, c *call, admin *cli.Admin) error {
 			a.Replicas = brokers
 			grown.Assignment = append(grown.Assignment, a)
 		}
-		req.Topics = append(req.Topics, grown)
+		growths = append(growths, grown)
 	}
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return err
-	}
+	changes, err := requests.AddPartitions(ctx, admin, changeTimeout, false, growths...)
 	var tally outcome.Tally
-	for _, t := range resp.Topics {
-		tally.Add(t.Topic, kerr.ErrorForCode(t.ErrorCode))
-		if err == nil {
-			err = cli.Refusal(t.ErrorCode, t.ErrorMessage)
+	for _, t := range changes {
+		if rejection, ok := errors.AsType[*cli.Error](t.Err); ok {
+			t.Err = kerr.ErrorForCode(rejection.Code) // the tally judges by the code
 		}
+		tally.Add(t.Name, t.Err)
 	}
 	if result := tally.Err(); outcome.Of(result) == outcome.PartlyDone {
 		c.complain("%s", outcome.Explain("Error: Only some topics got more partitions", result))
 	}
-	return err
+	return requests.FirstError(changes, err)
 }
 
 func deleteTopics(ctx context.Context, c *call, admin *cli.Admin) error {
@@ -362,21 +354,5 @@ func deleteTopics(ctx context.Context, c *call, admin *cli.Admin) error {
 	if err != nil || len(topics) == 0 {
 		return err
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = 30_000
-	for _, t := range topics {
-		doomed := kmsg.NewDeleteTopicsRequestTopic()
-		doomed.Topic = kmsg.StringPtr(t.Topic)
-		req.Topics, req.TopicNames = append(req.Topics, doomed), append(req.TopicNames, t.Topic)
-	}
-	resp, err := req.RequestWith(ctx, admin)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		if err := cli.Refusal(t.ErrorCode, t.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return requests.FirstError(requests.DeleteTopics(ctx, admin, changeTimeout, names(topics)...))
 }

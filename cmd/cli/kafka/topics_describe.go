@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -67,7 +68,7 @@ func describeTopics(ctx context.Context, c *call, admin *cli.Admin) error {
 	}
 	report := slices.IndexFunc(topicReports, c.has) >= 0
 	for _, t := range found {
-		own := slices.DeleteFunc(slices.Clone(t.configs), func(e kmsg.DescribeConfigsResponseResourceConfig) bool {
+		own := slices.DeleteFunc(slices.Clone(t.configs), func(e requests.Setting) bool {
 			return e.Source == kmsg.ConfigSourceDefaultConfig
 		})
 		if !report && (!c.has("topics-with-overrides") || len(own) > 0) {
@@ -128,7 +129,6 @@ func (c *call) described(ctx context.Context, admin *cli.Admin) ([]kadm.TopicDet
 func describe(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail, limit int32) ([]*description, error) {
 	var out []*description
 	byName := map[string]*description{}
-	configs := kmsg.NewPtrDescribeConfigsRequest()
 	moves := kmsg.NewPtrListPartitionReassignmentsRequest()
 	moves.TimeoutMillis = 30_000
 	for _, t := range topics {
@@ -141,25 +141,16 @@ func describe(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail, 
 			move.Partitions = append(move.Partitions, p.Partition)
 		}
 		moves.Topics = append(moves.Topics, move)
-		resource := kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, t.Topic
-		configs.Resources = append(configs.Resources, resource)
 	}
 	if err := eligible(ctx, admin, byName, limit); err != nil {
 		return nil, err
 	}
-	described, err := configs.RequestWith(ctx, admin)
+	described, err := sortedSettings(ctx, admin, requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeTopic}, names(topics))
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range described.Resources {
-		if err := cli.Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		if d := byName[r.ResourceName]; d != nil {
-			d.configs = r.Configs
-			slices.SortFunc(d.configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
-		}
+	for _, d := range out {
+		d.configs = described[d.name].Value
 	}
 	moving, err := moves.RequestWith(ctx, admin)
 	if err == nil {
@@ -247,7 +238,7 @@ func (d *description) minISR() int {
 	return 1
 }
 
-func (d *description) printTopic(c *call, own []kmsg.DescribeConfigsResponseResourceConfig) {
+func (d *description) printTopic(c *call, own []requests.Setting) {
 	var configs []string
 	for _, e := range own {
 		configs = append(configs, e.Name+"="+orNull(e.Value))

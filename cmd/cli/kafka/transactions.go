@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -90,25 +90,9 @@ func printTabbed(c *call, head string, rows [][]string) {
 	}
 }
 
-type listedTransaction struct {
-	kmsg.ListTransactionsResponseTransactionState
-	coordinator int32
-}
-
 // transactionsOf asks all coordinators. With an error it returns what the others said.
-func transactionsOf(ctx context.Context, admin *cli.Admin, req *kmsg.ListTransactionsRequest) (out []listedTransaction, err error) {
-	for _, shard := range admin.RequestSharded(ctx, req) {
-		resp, ok := shard.Resp.(*kmsg.ListTransactionsResponse)
-		if !ok || shard.Err != nil {
-			err = cmp.Or(err, shard.Err)
-			continue
-		}
-		err = cmp.Or(err, cli.Refusal(resp.ErrorCode, nil))
-		for _, t := range resp.TransactionStates {
-			out = append(out, listedTransaction{t, shard.Meta.NodeID})
-		}
-	}
-	slices.SortFunc(out, func(a, b listedTransaction) int { return strings.Compare(a.TransactionalID, b.TransactionalID) })
+func transactionsOf(ctx context.Context, admin *cli.Admin, req *kmsg.ListTransactionsRequest) ([]requests.ListedTransaction, error) {
+	out, err := requests.ListTransactions(ctx, admin, req)
 	return out, failedTo(err, "list transactions")
 }
 
@@ -124,7 +108,7 @@ func listTransactions(ctx context.Context, c *call, admin *cli.Admin) error {
 	found, err := transactionsOf(ctx, admin, req)
 	var rows [][]string
 	for _, t := range found {
-		rows = append(rows, cells(t.TransactionalID, t.coordinator, t.ProducerID, t.TransactionState))
+		rows = append(rows, cells(t.TransactionalID, t.Coordinator, t.ProducerID, t.TransactionState))
 	}
 	if err == nil || len(rows) > 0 {
 		printTabbed(c, "TransactionalId Coordinator ProducerId TransactionState", rows)
@@ -133,20 +117,13 @@ func listTransactions(ctx context.Context, c *call, admin *cli.Admin) error {
 }
 
 type transaction struct {
-	kmsg.DescribeTransactionsResponseTransactionState
-	coordinator int32
-	partitions  map[cli.TopicPartition]bool
+	requests.Transaction
+	partitions map[cli.TopicPartition]bool
 }
 
 func transactionOf(ctx context.Context, admin *cli.Admin, id string) (transaction, error) {
-	req := kmsg.NewPtrDescribeTransactionsRequest()
-	req.TransactionalIDs = []string{id}
-	shard := admin.RequestSharded(ctx, req)[0]
-	resp, ok := shard.Resp.(*kmsg.DescribeTransactionsResponse)
-	if !ok || len(resp.TransactionStates) != 1 {
-		return transaction{}, cmp.Or(shard.Err, cli.ErrUnanswered)
-	}
-	t := transaction{resp.TransactionStates[0], shard.Meta.NodeID, map[cli.TopicPartition]bool{}}
+	described := requests.DescribeTransactions(ctx, admin, id)[id]
+	t := transaction{described.Value, map[cli.TopicPartition]bool{}}
 	for _, topic := range t.Topics {
 		for _, p := range topic.Partitions {
 			t.partitions[topicPartition(topic.Topic, p)] = true
@@ -155,7 +132,7 @@ func transactionOf(ctx context.Context, admin *cli.Admin, id string) (transactio
 	if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
 		return t, cli.WithMessage(kerr.TransactionalIDNotFound, "DescribeTransactions request for transactionalId `"+id+"` failed because the ID could not be found")
 	}
-	return t, cli.Refusal(t.ErrorCode, nil)
+	return t, described.Err
 }
 
 func describeTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
@@ -172,7 +149,7 @@ func describeTransaction(ctx context.Context, c *call, admin *cli.Admin) error {
 		duration = fmt.Sprint(time.Now().UnixMilli() - t.StartTimestamp)
 	}
 	printTabbed(c, "CoordinatorId TransactionalId ProducerId ProducerEpoch TransactionState TransactionTimeoutMs CurrentTransactionStartTimeMs TransactionDurationMs TopicPartitions",
-		[][]string{cells(t.coordinator, id, t.ProducerID, t.ProducerEpoch, t.State, t.TimeoutMillis, numberOr(t.StartTimestamp, "None"), duration, text.Join(partitionsIn(t.partitions), ","))})
+		[][]string{cells(t.Coordinator, id, t.ProducerID, t.ProducerEpoch, t.State, t.TimeoutMillis, numberOr(t.StartTimestamp, "None"), duration, text.Join(partitionsIn(t.partitions), ","))})
 	return nil
 }
 
@@ -191,15 +168,10 @@ func terminateTransaction(ctx context.Context, c *call, admin *cli.Admin) error 
 
 // fenceProducer also makes the coordinator abort the open transaction.
 func fenceProducer(ctx context.Context, admin *cli.Admin, id string) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, 30_000
 	ctx, cancel := admin.RequestContext(ctx)
 	defer cancel()
 	for {
-		resp, err := req.RequestWith(ctx, admin)
-		if err == nil {
-			err = cli.Refusal(resp.ErrorCode, nil)
-		}
+		err := requests.FenceProducer(ctx, admin, id, 30_000)
 		if !errors.Is(err, kerr.ConcurrentTransactions) || !cli.Pause(ctx, 50*time.Millisecond) {
 			return failedTo(err, "force terminate transactionalId `%s`", id)
 		}

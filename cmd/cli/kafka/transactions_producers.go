@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -23,7 +21,7 @@ type activeProducer struct {
 // producersOf asks the leaders, or the broker of --broker-id. With an error it returns the
 // producers of the other partitions.
 func (c *call) producersOf(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition) (out []activeProducer, _ error) {
-	node, where := kmsg.Requestor(admin), "leader"
+	node, where := requests.Client(admin), "leader"
 	if c.has("broker-id") {
 		id, err := c.number("broker-id", 32)
 		if err != nil {
@@ -31,19 +29,12 @@ func (c *call) producersOf(ctx context.Context, admin *cli.Admin, partitions []c
 		}
 		node, where = admin.Broker(int32(id)), fmt.Sprint("broker ", id)
 	}
-	req := kmsg.NewPtrDescribeProducersRequest()
-	for topic, ids := range byTopic(partitions) {
-		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: ids})
-	}
-	resp, err := req.RequestWith(ctx, node)
+	described, err := requests.DescribeProducers(ctx, node, byTopic(partitions))
 	responded := map[cli.TopicPartition]bool{}
-	for _, t := range cmp.Or(resp, new(kmsg.DescribeProducersResponse)).Topics {
-		for _, p := range t.Partitions {
-			tp := topicPartition(t.Topic, p.Partition)
-			responded[tp], err = p.ErrorCode == 0, cmp.Or(err, cli.Refusal(p.ErrorCode, p.ErrorMessage))
-			for _, producer := range p.ActiveProducers {
-				out = append(out, activeProducer{tp, producer})
-			}
+	for _, p := range described {
+		responded[p.TopicPartition], err = p.Err == nil, cmp.Or(err, p.Err)
+		for _, producer := range p.Producers {
+			out = append(out, activeProducer{p.TopicPartition, producer})
 		}
 	}
 	slices.SortFunc(out, func(a, b activeProducer) int {

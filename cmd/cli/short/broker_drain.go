@@ -231,17 +231,12 @@ func (t *brokerTask) awaitDrainMode(w *webClient, id int32) error {
 
 // unregister waits until a broker is stopped. The mode goes last, so that the broker gets no new replica before.
 func (t *brokerTask) unregister(w *webClient, id int32) error {
-	req := kmsg.NewPtrUnregisterBrokerRequest()
-	req.BrokerID = id
 	asked := false
 	for p, heard := new(poller), time.Now(); ; {
 		if err := t.awaitDrainMode(w, id); err != nil {
 			return err
 		}
-		resp, err := t.send(req)
-		if r, ok := resp.(*kmsg.UnregisterBrokerResponse); ok && err == nil {
-			err = cli.Refusal(r.ErrorCode, r.ErrorMessage)
-		}
+		err := t.askToUnregister(id)
 		rejection, rejected := errors.AsType[*cli.Error](err)
 		switch {
 		case err == nil, errors.Is(err, kerr.BrokerIDNotRegistered):
@@ -262,4 +257,16 @@ func (t *brokerTask) unregister(w *webClient, id int32) error {
 			return fmt.Errorf("interrupted. Broker %d is drained and still registered: repeat the command, or run gregor broker resume %d", id, id)
 		}
 	}
+}
+
+func (t *brokerTask) askToUnregister(id int32) error {
+	broker, err := t.otherBroker()
+	if err != nil {
+		return err
+	}
+	resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: id}).RequestWith(t.cmd.Context(), broker)
+	if err != nil {
+		return err
+	}
+	return cli.Refusal(resp.ErrorCode, resp.ErrorMessage)
 }

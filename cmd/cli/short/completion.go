@@ -91,8 +91,7 @@ func topicNames(ctx context.Context, admin *cli.Admin) ([]string, error) {
 }
 
 func groupNames(ctx context.Context, admin *cli.Admin) ([]string, error) {
-	listed, err := admin.ListGroups(ctx)
-	return listed.Groups(), err
+	return admin.GroupNames(ctx)
 }
 
 func clusterNames(*cobra.Command) []string {

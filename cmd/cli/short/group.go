@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/grouplag"
 	"github.com/gregor-broker/gregor/admin/offsetreset"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
@@ -59,12 +60,12 @@ func upperBound(cmd *cobra.Command, atMost bool, cell any) any {
 }
 
 // lags has a row for each partition that a group has an offset for, is assigned, or subscribes to.
-func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched cli.Result[map[cli.TopicPartition]kadm.Offset]) ([]lagRow, error) {
+func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.Result[map[cli.TopicPartition]requests.Committed]) ([]lagRow, error) {
 	committed := fetched.Value
 	if fetched.Err != nil {
 		return nil, fetched.Err
 	}
-	owners := map[cli.TopicPartition]cli.Member{}
+	owners := map[cli.TopicPartition]requests.Member{}
 	for _, m := range g.Members {
 		for _, p := range m.Assigned {
 			owners[p] = m
@@ -219,7 +220,7 @@ func newGroupDescribe(f *flags) *cobra.Command {
 				for i, g := range all {
 					d := description{g.ID, g.State, g.Coordinator.NodeID, g.Assignor, []member{}, f.history(ctx, g)}
 					lines := &table{head: []string{"MEMBER", "CLIENT", "HOST", "PARTITIONS"}, empty: "no members"}
-					slices.SortFunc(g.Members, func(a, b cli.Member) int { return strings.Compare(a.ID, b.ID) })
+					slices.SortFunc(g.Members, func(a, b requests.Member) int { return strings.Compare(a.ID, b.ID) })
 					for _, m := range g.Members {
 						partitions := []string{}
 						for _, p := range m.Assigned {

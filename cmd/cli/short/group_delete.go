@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -23,20 +24,20 @@ func newGroupDelete(f *flags) *cobra.Command {
 			var failed []error
 			err := f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
 				admin.AwaitCoordinators(ctx, names)
-				results, err := admin.DeleteGroups(ctx, names...)
+				results := requests.DeleteGroups(ctx, admin, names...)
 				for _, name := range names {
-					switch result, responded := results[name]; {
-					case !responded:
-						failed = append(failed, fmt.Errorf("%s: the deletion was not confirmed", name))
+					switch result := results[name]; {
+					case !result.Value:
+						failed = append(failed, fmt.Errorf("%s: the deletion was not confirmed: %w", name, result.Err))
 					case errors.Is(result.Err, kerr.GroupIDNotFound):
 						failed = append(failed, fmt.Errorf("there is no group %s", name))
 					case errors.Is(result.Err, kerr.NonEmptyGroup):
 						failed = append(failed, fmt.Errorf("%s has members: stop them first", name))
 					case result.Err != nil:
-						failed = append(failed, fmt.Errorf("%s: %w", name, cli.Refused(result.Err)))
+						failed = append(failed, fmt.Errorf("%s: %w", name, result.Err))
 					}
 				}
-				return err
+				return nil
 			})
 			return errors.Join(append(failed, err)...)
 		},

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/overlap"
 )
@@ -115,7 +116,7 @@ func fetchFrom(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, pa
 		responses, err = admin.FetchOrFail(ctx, fetch)
 	}
 	if responses[tp] == nil {
-		return nil, cmp.Or(err, cli.ErrUnanswered)
+		return nil, cmp.Or(err, outcome.ErrNoResponse)
 	}
 	return responses[tp], nil
 }

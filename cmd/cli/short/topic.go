@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/clients"
 )
@@ -36,24 +37,20 @@ func newTopicCreate(f *flags) *cobra.Command {
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			req := kmsg.NewPtrCreateTopicsRequest()
-			req.TimeoutMillis = int32(f.timeout.Milliseconds())
-			for _, name := range names {
-				t := kmsg.NewCreateTopicsRequestTopic()
-				t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, replicas
-				for _, pair := range configs {
-					key, value, err := parseSetting(pair)
-					if err != nil {
-						return fmt.Errorf("-c %w", err)
-					}
-					c := kmsg.NewCreateTopicsRequestTopicConfig()
-					c.Name, c.Value = key, &value
-					t.Configs = append(t.Configs, c)
+			var settings []kmsg.CreateTopicsRequestTopicConfig
+			for _, pair := range configs {
+				key, value, err := parseSetting(pair)
+				if err != nil {
+					return fmt.Errorf("-c %w", err)
 				}
-				req.Topics = append(req.Topics, t)
+				settings = append(settings, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+			}
+			var topics []requests.NewTopic
+			for _, name := range names {
+				topics = append(topics, requests.NewTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicas, Configs: settings})
 			}
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				resp, err := req.RequestWith(ctx, admin)
+				changes, described, err := requests.CreateTopics(ctx, admin, f.timeout, topics...)
 				if err != nil {
 					return err
 				}
@@ -63,14 +60,14 @@ func newTopicCreate(f *flags) *cobra.Command {
 					Replicas   int16  `json:"replicas"`
 				}
 				done, lines, failed := []created{}, &table{head: []string{"TOPIC", "PARTITIONS", "REPLICAS"}}, []error(nil)
-				for _, t := range resp.Topics {
-					err := cli.Refusal(t.ErrorCode, t.ErrorMessage)
-					if err != nil && !(exists && errors.Is(err, kerr.TopicAlreadyExists)) {
-						failed = append(failed, of(t.Topic, err))
-					} else if err == nil {
-						done = append(done, created{t.Topic, t.NumPartitions, t.ReplicationFactor})
-						lines.add(t.Topic, int64(t.NumPartitions), int64(t.ReplicationFactor))
+				for _, t := range changes {
+					if t.Err != nil && !(exists && errors.Is(t.Err, kerr.TopicAlreadyExists)) {
+						failed = append(failed, of(t.Name, t.Err))
 					}
+				}
+				for _, t := range described {
+					done = append(done, created{t.Topic, t.NumPartitions, t.ReplicationFactor})
+					lines.add(t.Topic, int64(t.NumPartitions), int64(t.ReplicationFactor))
 				}
 				if len(done) > 0 || f.output == "json" {
 					failed = append(failed, f.print(cmd.OutOrStdout(), done, lines))
@@ -189,7 +186,7 @@ func newTopicDescribe(f *flags) *cobra.Command {
 						return of(t.Topic, t.Err)
 					}
 				}
-				configs, err := admin.DescribeTopicConfigs(ctx, names...)
+				configs, err := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeTopic}.Describe(ctx, admin, found.Names()...)
 				if err != nil {
 					return err
 				}
@@ -204,9 +201,9 @@ func newTopicDescribe(f *flags) *cobra.Command {
 				}
 				for i, t := range found.Sorted() {
 					d := topicDescription{Topic: t.Topic, ID: t.ID.String(), Configs: map[string]string{}, Clients: users[t.Topic]}
-					own, err := configs.On(t.Topic, nil)
-					if err != nil {
-						return err
+					own := configs[t.Topic]
+					if errors.Is(own.Err, kerr.TopicAuthorizationFailed) {
+						return own.Err
 					}
 					if own.Err == nil { // the rules need the same permission as the settings
 						// Another broker may respond, which need not know a new topic yet.
@@ -214,9 +211,9 @@ func newTopicDescribe(f *flags) *cobra.Command {
 							return of(t.Topic, err)
 						}
 					}
-					for _, c := range own.Configs {
+					for _, c := range own.Value {
 						if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
-							d.Configs[c.Key] = c.MaybeValue()
+							d.Configs[c.Name] = valueOf(c)
 						}
 					}
 					lines := &table{head: []string{"PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END"}}
@@ -285,21 +282,11 @@ func newTopicDelete(f *flags) *cobra.Command {
 		Args:       cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				req := kmsg.NewPtrDeleteTopicsRequest()
-				req.TimeoutMillis = int32(f.timeout.Milliseconds())
-				for _, name := range names {
-					t := kmsg.NewDeleteTopicsRequestTopic()
-					t.Topic = &name
-					req.Topics, req.TopicNames = append(req.Topics, t), append(req.TopicNames, name)
-				}
-				resp, err := req.RequestWith(ctx, admin)
-				if err != nil {
-					return err
-				}
-				var failed []error
-				for _, t := range resp.Topics {
-					if err := cli.Refusal(t.ErrorCode, t.ErrorMessage); err != nil {
-						failed = append(failed, of(*t.Topic, err))
+				changes, err := requests.DeleteTopics(ctx, admin, f.timeout, names...)
+				failed := []error{err}
+				for _, t := range changes {
+					if t.Err != nil {
+						failed = append(failed, of(t.Name, t.Err))
 					}
 				}
 				return errors.Join(failed...)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -20,7 +21,7 @@ import (
 type alteration struct {
 	// partitions is 0 to keep their number.
 	partitions int32
-	configs    []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	configs    []requests.SettingChange
 	timeout    time.Duration
 }
 
@@ -98,16 +99,16 @@ func newTopicAlter(f *flags) *cobra.Command {
 	return cmd
 }
 
-func configChanges(set, remove []string) (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, _ error) {
+func configChanges(set, remove []string) (changes []requests.SettingChange, _ error) {
 	for _, pair := range set {
 		key, value, err := parseSetting(pair)
 		if err != nil {
 			return nil, fmt.Errorf("-c %w", err)
 		}
-		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+		changes = append(changes, requests.Set(key, &value))
 	}
 	for _, key := range remove {
-		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: strings.TrimSpace(key), Op: kmsg.IncrementalAlterConfigOpDelete})
+		changes = append(changes, requests.Set(strings.TrimSpace(key), nil))
 	}
 	return changes, nil
 }
@@ -140,58 +141,38 @@ func (a *alteration) plan(ctx context.Context, admin *cli.Admin, names []string)
 
 func (a *alteration) configStep(ctx context.Context, admin *cli.Admin, topic string) (alterStep, error) {
 	step := alterStep{topic: topic}
-	described, err := admin.DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return step, err
-	}
-	current, err := described.On(topic, func(c *kadm.ResourceConfig) error { return c.Err })
+	current, err := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeTopic}.Of(ctx, admin, topic)
 	if err != nil {
 		return step, err
 	}
 	for _, c := range a.configs {
 		change := topicChange{Topic: topic, Setting: c.Name, New: c.Value}
-		if i := slices.IndexFunc(current.Configs, func(old kadm.Config) bool { return old.Key == c.Name }); i >= 0 {
-			change.Old = current.Configs[i].MaybeValue()
+		if i := slices.IndexFunc(current, func(old requests.Setting) bool { return old.Name == c.Name }); i >= 0 {
+			change.Old = valueOf(current[i])
 		} else if c.Op == kmsg.IncrementalAlterConfigOpDelete { // a misspelt key must not look like a success
 			return step, fmt.Errorf("the topic has no setting %s", c.Name)
 		}
 		step.changes = append(step.changes, change)
 	}
 	step.send = func(validateOnly bool) error {
-		change := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, Configs: a.configs}
-		return alterSettings(ctx, admin, change, validateOnly)
+		change := requests.Alteration{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, Configs: a.configs}
+		return requests.FirstError(requests.AlterSettings(ctx, admin, validateOnly, change))
 	}
 	return step, nil
 }
 
-func alterSettings(ctx context.Context, broker kmsg.Requestor, change kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.ValidateOnly = validateOnly
-	req.Resources = append(req.Resources, change)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return err
+// valueOf is empty for a setting without a value.
+func valueOf(s requests.Setting) string {
+	if s.Value == nil {
+		return ""
 	}
-	if len(resp.Resources) != 1 {
-		return cli.ErrUnanswered
-	}
-	return cli.Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	return *s.Value
 }
 
 func (a *alteration) partitionStep(ctx context.Context, admin *cli.Admin, t kadm.TopicDetail) alterStep {
 	change := topicChange{Topic: t.Topic, Setting: "partitions", Old: strconv.Itoa(len(t.Partitions)), New: new(strconv.Itoa(int(a.partitions)))}
 	return alterStep{topic: t.Topic, changes: []topicChange{change}, send: func(validateOnly bool) error {
-		req := kmsg.NewPtrCreatePartitionsRequest()
-		req.ValidateOnly, req.TimeoutMillis = validateOnly, int32(a.timeout.Milliseconds())
-		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: t.Topic, Count: a.partitions}}
-		resp, err := req.RequestWith(ctx, admin)
-		if err != nil {
-			return err
-		}
-		if len(resp.Topics) != 1 {
-			return cli.ErrUnanswered
-		}
-		return cli.Refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+		return requests.FirstError(requests.AddPartitions(ctx, admin, a.timeout, validateOnly, requests.Growth{Topic: t.Topic, Count: a.partitions}))
 	}}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
@@ -52,14 +52,11 @@ func newTopicUnprotect(f *flags) *cobra.Command {
 // protection changes the rules of many topics. Each step is one request for all topics, because the cluster stores all rules in one value.
 type protection struct {
 	// broker gets all requests, so that the last one sees the changes of those before it.
-	broker   kmsg.Requestor
-	warnings io.Writer
+	broker requests.Client
 	// topics are those for which no step has failed.
 	topics []string
 	failed []error
 }
-
-type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 // changeProtection changes the topics, and prints the rules that apply afterwards.
 func (f *flags) changeProtection(cmd *cobra.Command, names []string, change func(*protection, context.Context) error) error {
@@ -71,7 +68,7 @@ func (f *flags) changeProtection(cmd *cobra.Command, names []string, change func
 		if len(cluster.Brokers) == 0 {
 			return kerr.BrokerNotAvailable
 		}
-		p := &protection{broker: admin.Broker(cluster.Brokers[0].NodeID), warnings: f.session.Err, topics: withoutRepeats(names)}
+		p := &protection{broker: admin.Broker(cluster.Brokers[0].NodeID), topics: withoutRepeats(names)}
 		var described map[string]describedSettings
 		if err = change(p, ctx); err == nil {
 			described, err = p.describe(ctx, topicrule.DescribeKey)
@@ -157,14 +154,14 @@ func (p *protection) add(ctx context.Context) error {
 	return p.alterRules(ctx, p.rules(described), false)
 }
 
-func (p *protection) rules(described map[string]describedSettings) (rules []configChange) {
+func (p *protection) rules(described map[string]describedSettings) (rules []requests.SettingChange) {
 	for _, topic := range p.topics {
 		text := "topics:" + topic + " deny:delete|purge"
 		if takesLimits(topic) {
 			text += " " + protectingLimits(described[topic].values)
 		}
-		rules = append(rules, configChange{Name: protectRulePrefix + topic, Value: &text})
-		rules = append(rules, configChange{Name: shortenRulePrefix + topic, Value: new("topics:" + topic + " " + denyShorten)})
+		rules = append(rules, requests.Set(protectRulePrefix+topic, &text))
+		rules = append(rules, requests.Set(shortenRulePrefix+topic, new("topics:"+topic+" "+denyShorten)))
 	}
 	return rules
 }
@@ -191,8 +188,7 @@ func protectingLimits(values map[string]string) string {
 
 // pinSettings gives the topics their own values, because a change of the brokers' defaults passes no rule.
 func (p *protection) pinSettings(ctx context.Context, described map[string]describedSettings) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	errs := map[string]error{}
+	var all []requests.Alteration
 	for _, topic := range p.topics {
 		if !takesLimits(topic) {
 			continue
@@ -205,37 +201,34 @@ func (p *protection) pinSettings(ctx context.Context, described map[string]descr
 		if values[topicrule.TimestampSetting] == "LogAppendTime" {
 			keys = append(slices.Clip(keys), topicrule.TimestampSetting)
 		}
-		pins := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+		pins := requests.Alteration{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
 		for _, key := range keys {
-			pins.Configs = append(pins.Configs, configChange{Name: key, Value: new(values[key])})
+			pins.Configs = append(pins.Configs, requests.Set(key, new(values[key])))
 		}
-		req.Resources = append(req.Resources, pins)
-		errs[topic] = cli.ErrUnanswered
+		all = append(all, pins)
 	}
-	resp, err := req.RequestWith(ctx, p.broker)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		errs[r.ResourceName] = cli.Refusal(r.ErrorCode, r.ErrorMessage)
+	changes, err := requests.AlterSettings(ctx, p.broker, false, all...)
+	errs := map[string]error{}
+	for _, c := range changes {
+		errs[c.Name] = c.Err
 	}
 	p.dropFailed(func(topic string) error { return errs[topic] })
-	return nil
+	return err
 }
 
 func (p *protection) remove(ctx context.Context) error {
-	var removals []configChange
+	var removals []requests.SettingChange
 	for _, topic := range p.topics {
 		for _, prefix := range []string{protectRulePrefix, shortenRulePrefix} {
-			removals = append(removals, configChange{Name: prefix + topic, Op: kmsg.IncrementalAlterConfigOpDelete})
+			removals = append(removals, requests.Set(prefix+topic, nil))
 		}
 	}
 	return p.alterRules(ctx, removals, false)
 }
 
-func (p *protection) alterRules(ctx context.Context, changes []configChange, validateOnly bool) error {
-	allBrokers := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: changes}
-	err := alterSettings(ctx, p.broker, allBrokers, validateOnly)
+func (p *protection) alterRules(ctx context.Context, changes []requests.SettingChange, validateOnly bool) error {
+	allBrokers := requests.Alteration{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: changes}
+	err := requests.FirstError(requests.AlterSettings(ctx, p.broker, validateOnly, allBrokers))
 	if errors.Is(err, kerr.PolicyViolation) {
 		return fmt.Errorf("the cluster has no room for these rules, so use one rule with a pattern, such as topics:shop.* deny:delete|purge|shorten (%s)", err.Error())
 	}

@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
 // topicRules returns the effects of a topic's rules, by key. Apache Kafka reports no rules.
-func topicRules(ctx context.Context, broker kmsg.Requestor, topic string) (map[string]string, error) {
+func topicRules(ctx context.Context, broker requests.Client, topic string) (map[string]string, error) {
 	described, err := topicSettings(ctx, broker, []string{topic}, []string{topicrule.DescribeKey})
 	if err != nil {
 		return nil, err
@@ -24,30 +24,20 @@ type describedSettings struct {
 	err    error
 }
 
-// topicSettings returns, by topic, the values of the keys that the broker knows. The topics must be distinct.
-func topicSettings(ctx context.Context, broker kmsg.Requestor, topics, keys []string) (map[string]describedSettings, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, topic := range topics {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
-	}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Resources) != len(topics) {
-		return nil, cli.ErrUnanswered
-	}
+// topicSettings returns, by topic, the values of the keys that the broker knows.
+func topicSettings(ctx context.Context, broker requests.Client, topics, keys []string) (map[string]describedSettings, error) {
+	results, err := requests.SettingsQuery{Kind: kmsg.ConfigResourceTypeTopic, Keys: keys}.Describe(ctx, broker, topics...)
 	described := map[string]describedSettings{}
-	for _, r := range resp.Resources {
+	for topic, r := range results {
 		values := map[string]string{}
-		for _, c := range r.Configs {
+		for _, c := range r.Value {
 			if c.Value != nil {
 				values[c.Name] = *c.Value
 			}
 		}
-		described[r.ResourceName] = describedSettings{values, cli.Refusal(r.ErrorCode, r.ErrorMessage)}
+		described[topic] = describedSettings{values, r.Err}
 	}
-	return described, nil
+	return described, err
 }
 
 func rulesTable(rules map[string]string) *table {

@@ -7,19 +7,15 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
-// Change is the plan for one partition.
-type Change = offsetreset.Change[cli.TopicPartition]
-
 // Plan finds the new offsets of a group, and changes nothing.
-func Plan(ctx context.Context, admin *cli.Admin, targets map[cli.TopicPartition]offsetreset.Target, committed map[cli.TopicPartition]kadm.Offset) ([]Change, error) {
-	r := offsetreset.Request[cli.TopicPartition]{Targets: targets, Committed: map[cli.TopicPartition]int64{}}
+func Plan(ctx context.Context, admin *cli.Admin, targets map[cli.TopicPartition]offsetreset.Target, committed map[cli.TopicPartition]requests.Committed) ([]offsetreset.Change, error) {
+	r := offsetreset.Request{Targets: targets, Committed: map[cli.TopicPartition]int64{}}
 	for tp, o := range committed {
 		r.Committed[tp] = o.At
 	}
@@ -53,12 +49,12 @@ func Commit(ctx context.Context, admin *cli.Admin, group string, offsets map[cli
 	for name, t := range topics {
 		ids[name] = t.ID
 	}
-	return offsetreset.Group[cli.TopicPartition]{ID: group, Coordinator: admin, TopicIDs: ids, Error: cli.Refusal}.Commit(ctx, offsets)
+	return requests.IdleGroup{ID: group, Coordinator: admin, TopicIDs: ids}.Commit(ctx, offsets)
 }
 
 // CommitShare stores the start offsets of a share group.
 func CommitShare(ctx context.Context, admin *cli.Admin, group string, offsets map[cli.TopicPartition]int64) error {
-	return offsetreset.Group[cli.TopicPartition]{ID: group, Share: true, Coordinator: admin, Error: cli.Refusal}.Commit(ctx, offsets)
+	return requests.IdleGroup{ID: group, Share: true, Coordinator: admin}.Commit(ctx, offsets)
 }
 
 // Explain words the error of a commit, to follow the group's name.

@@ -1,0 +1,127 @@
+package requests
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/protocol"
+)
+
+// Times that stand for places in a log.
+const (
+	Latest   = -1
+	Earliest = -2
+	// EarliestLocal is the first offset on the leader's disk. The records of a tiered topic before it are in the bucket.
+	EarliestLocal = -4
+)
+
+// OffsetQuery asks for the offset at a time in each of some partitions.
+type OffsetQuery struct {
+	Times map[protocol.TopicPartition]int64
+	// LeaderEpoch lets a leader reject a request from outdated metadata. It may be nil.
+	LeaderEpoch func(protocol.TopicPartition) int32
+	// Committed makes Latest the last stable offset.
+	Committed bool
+	// Timeout is how long a leader may search its bucket, or 0 for the default.
+	Timeout time.Duration
+}
+
+// Offset is what a leader says of one partition.
+type Offset struct {
+	Topic string
+	kmsg.ListOffsetsResponseTopicPartition
+}
+
+// ListOffsets gives each partition whose leader does not respond an error code, and also returns the error of the first such leader.
+func ListOffsets(ctx context.Context, c Client, q OffsetQuery) (offsets []Offset, err error) {
+	for _, part := range split(ctx, c, q.request()) {
+		if resp, ok := part.Response.(*kmsg.ListOffsetsResponse); ok && part.Err == nil {
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					offsets = append(offsets, Offset{t.Topic, p})
+				}
+			}
+		} else if asked, ok := part.Request.(*kmsg.ListOffsetsRequest); ok {
+			offsets = append(offsets, failedOffsets(asked, part.Err)...)
+		}
+		err = cmp.Or(err, part.Err)
+	}
+	return offsets, err
+}
+
+func (q OffsetQuery) request() *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID, req.TimeoutMillis = 8, -1, cmp.Or(int32(q.Timeout.Milliseconds()), req.TimeoutMillis)
+	if q.Committed {
+		req.IsolationLevel = 1
+	}
+	for _, tp := range inOrder(q.Times) {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
+		}
+		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+		p.Partition, p.Timestamp = tp.Partition, q.Times[tp]
+		if q.LeaderEpoch != nil {
+			p.CurrentLeaderEpoch = q.LeaderEpoch(tp)
+		}
+		t.Partitions = append(t.Partitions, p)
+	}
+	return req
+}
+
+// failedOffsets returns an error result for each partition of a request that has failed.
+func failedOffsets(req *kmsg.ListOffsetsRequest, err error) (offsets []Offset) {
+	code := kerr.LeaderNotAvailable.Code
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
+		code = known.Code
+	} else if errors.Is(err, context.DeadlineExceeded) {
+		code = kerr.RequestTimedOut.Code
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			failed := kmsg.NewListOffsetsResponseTopicPartition()
+			failed.Partition, failed.ErrorCode = p.Partition, code
+			offsets = append(offsets, Offset{t.Topic, failed})
+		}
+	}
+	return offsets
+}
+
+// Committed is the offset of a group in one partition. At is negative if there is none.
+type Committed struct {
+	protocol.TopicPartition
+	At          int64
+	LeaderEpoch int32
+	Err         error
+}
+
+// CommittedOffsets has a result for each group other than a share group. It asks for some topics, or with nil for all.
+func CommittedOffsets(ctx context.Context, c Client, topics []kmsg.OffsetFetchRequestGroupTopic, ids ...string) Results[[]Committed] {
+	req := &kmsg.OffsetFetchRequest{Version: 8}
+	for _, id := range ids {
+		g := kmsg.NewOffsetFetchRequestGroup()
+		g.Group, g.Topics = id, topics
+		req.Groups = append(req.Groups, g)
+	}
+	return askCoordinators(ctx, c, req,
+		func(req *kmsg.OffsetFetchRequest) []string {
+			return namesOf(req.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
+		},
+		func(_ int32, resp *kmsg.OffsetFetchResponse, into Results[[]Committed]) {
+			for _, g := range resp.Groups {
+				var offsets []Committed
+				for _, t := range g.Topics {
+					for _, p := range t.Partitions {
+						in := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+						offsets = append(offsets, Committed{in, p.Offset, p.LeaderEpoch, result(c, p.ErrorCode, nil)})
+					}
+				}
+				into[g.Group] = Result[[]Committed]{offsets, result(c, g.ErrorCode, nil)}
+			}
+		})
+}

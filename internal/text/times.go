@@ -11,7 +11,8 @@ import (
 // zone of now.
 func ParseTime(text string, now time.Time) (time.Time, bool) {
 	text = strings.TrimSpace(text)
-	if age, ok := ParseDuration(strings.TrimPrefix(text, "-")); ok {
+	// A duration of 0 needs no unit, but here it is more likely an offset.
+	if age, ok := ParseDuration(strings.TrimPrefix(text, "-")); ok && !strings.HasSuffix(text, "0") {
 		return now.Add(-age), true
 	}
 	if t, ok := ParseTimeOfDay(text); ok {

@@ -43,7 +43,7 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%q is %v, %v, want %s", text, got, ok, want)
 		}
 	}
-	for _, text := range []string{"", "42", "--10m", "25:00", "01/02/2026", "2026-01-31 13:45:00 CET", "yesterday"} {
+	for _, text := range []string{"", "42", "0", " -0", "+0", "--10m", "25:00", "01/02/2026", "2026-01-31 13:45:00 CET", "yesterday"} {
 		if got, ok := ParseTime(text, now); ok {
 			t.Errorf("%q is %v", text, got)
 		}

@@ -23,6 +23,7 @@ type place offsetreset.Target
 const places = "start, end, an offset, -5 for the last five offsets, 10m or 2d for so long ago, or a local time as 2006-01-02T15:04:05"
 
 func parsePlace(typed string, now time.Time) (place, error) {
+	typed = strings.TrimSpace(typed)
 	switch typed {
 	case "start":
 		return place{Kind: offsetreset.Earliest}, nil
@@ -42,7 +43,7 @@ func parsePlace(typed string, now time.Time) (place, error) {
 	if zone := os.Getenv("TZ"); isUnknownZone(zone, now.Location()) && dependsOnZone(typed, now) {
 		return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
 	}
-	if _, ofToday := text.ParseTimeOfDay(strings.TrimSpace(typed)); ofToday && at.After(now) {
+	if _, ofToday := text.ParseTimeOfDay(typed); ofToday && at.After(now) {
 		// It may mean yesterday, and a purge or a reset to the future would pass all records.
 		return place{}, fmt.Errorf("%q is later today; add the date, such as %s", typed, at.AddDate(0, 0, -1).Format("2006-01-02T15:04:05"))
 	}

@@ -15,6 +15,7 @@ func TestParsePlace(t *testing.T) {
 		"-5": {Kind: offsetreset.BeforeEnd, N: 5}, "10m": {Kind: offsetreset.Time, At: now.Add(-10 * time.Minute)},
 		"1d": {Kind: offsetreset.Time, At: now.Add(-24 * time.Hour)}, "2d12h": {Kind: offsetreset.Time, At: now.Add(-60 * time.Hour)},
 		"30min": {Kind: offsetreset.Time, At: now.Add(-30 * time.Minute)}, "-1d": {Kind: offsetreset.Time, At: now.Add(-24 * time.Hour)},
+		"0\r": {Kind: offsetreset.Offset}, " 5": {Kind: offsetreset.Offset, N: 5}, "end ": {Kind: offsetreset.Latest},
 		"07:08":               {Kind: offsetreset.Time, At: now.Truncate(time.Minute)},
 		"2030-01-02T03:04:05": {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)},
 		"2030-01-02 03:04":    {Kind: offsetreset.Time, At: time.Date(2030, 1, 2, 3, 4, 0, 0, time.UTC)},

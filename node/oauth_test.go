@@ -129,13 +129,12 @@ func TestOAuthListenersWithConflictingClaims(t *testing.T) {
 	})
 }
 
-// Release 0.7.0 copied such a source and cut over, so a DENY without effect is only a reason for a warning.
-func TestOAuthLinkWarnsOfAGroupsDenialWithoutEffect(t *testing.T) {
+func TestOAuthLinkCopiesNoTopicThatAGroupsDenialWouldNotProtect(t *testing.T) {
 	issuer := startIssuer(t)
 	for claims, warns := range map[string]bool{"groups to ": true, "groups to groups": false, " to ": false} {
 		ofSource, claim, _ := strings.Cut(claims, " to ")
 		clustertest.RunCase(t, claims, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=wages")...)
+			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=wages,orders")...)
 			(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLAll, "wages").of("Group:guests", metadata.ACLDeny))
 			to := issuer.startBroker(t, c, append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+claim)...)
 			expectWarning := func(where string, output any) {
@@ -152,16 +151,15 @@ func TestOAuthLinkWarnsOfAGroupsDenialWithoutEffect(t *testing.T) {
 				expectWarning("add", survey.Warnings)
 			}
 			<-time.After(time.Minute)
-			if to.Image().Topic("wages") == nil {
-				t.Error("wages has no mirror")
+			if img := to.Image(); img.Topic("wages") == nil != warns || img.Topic("orders") == nil {
+				t.Errorf("wages has a mirror: %t, and orders: %t", img.Topic("wages") != nil, img.Topic("orders") != nil)
 			}
 			_, status := to.Do("GET", "/follow", "", "Authorization", "Bearer "+issuer.token("alice"))
 			expectWarning("status", status)
 			result, err := to.Follow().Switch(t.Context(), "old", follow.SwitchRequest{})
-			if err != nil || !result.Switched {
-				t.Fatalf("the cutover: %+v, %v", result, err)
+			if switched := err == nil && result.Switched; switched == warns {
+				t.Errorf("the cutover: %+v, %v", result, err)
 			}
-			expectWarning("the cutover", result.Warnings)
 		})
 	}
 }
@@ -202,6 +200,7 @@ func TestOAuthForwardingNeedsTheSourcesGroups(t *testing.T) {
 			if _, err := to.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{from.Addr("")}, Forward: true}); err != nil {
 				t.Fatal(err)
 			}
+			to.Await("the mirror topic", func(img *metadata.Image) bool { return img.Topic("orders") != nil })
 			(&guarded{newTranscript(t, from), from}).store(tc.acl)
 			client := newTranscript(t, to)
 			presentToken(client, issuer.member("team"))

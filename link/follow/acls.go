@@ -212,8 +212,8 @@ func (s *Service) accessWarnings(link *metadata.Link, in *inspection) (all []str
 	if !s.o.Authorizes || !link.Access {
 		return all
 	}
-	if warning := s.ignoredDenials(in); warning != "" {
-		all = append(all, warning)
+	if denials := s.ignoredDenials(in); len(denials) > 0 {
+		all = append(all, describeIgnoredDenials(denials))
 	}
 	all = append(all, s.groupWarnings(in)...)
 	var bare []string

@@ -58,14 +58,16 @@ func (in *inspection) effectiveACLs() []metadata.ACL {
 	return in.acls
 }
 
-// ignoredDenials warns, unless it returns "", that the members of a group can use here what the source denies them. That holds back
-// neither topics nor the cutover, because release 0.7.0 followed such a source.
-func (s *Service) ignoredDenials(in *inspection) string {
-	denials := slices.DeleteFunc(s.ignoredGroupACLs(in.access.ACLs), func(a metadata.ACL) bool { return a.Permission != metadata.ACLDeny })
-	if len(denials) == 0 || in.groupSupport.Ignored {
-		return ""
+// ignoredDenials are the source's DENY ACLs for groups that bind the members there, but would not bind them here.
+func (s *Service) ignoredDenials(in *inspection) []metadata.ACL {
+	if in.groupSupport.Ignored {
+		return nil
 	}
-	return fmt.Sprintf("The source's DENY ACLs for %s have NO effect here, so the members can use what their other ACLs allow. "+
+	return slices.DeleteFunc(s.ignoredGroupACLs(in.access.ACLs), func(a metadata.ACL) bool { return a.Permission != metadata.ACLDeny })
+}
+
+func describeIgnoredDenials(denials []metadata.ACL) string {
+	return fmt.Sprintf("The source's DENY ACLs for %s have NO effect here, so the link copies no new topic that they protect, and does not cut over. "+
 		"To enforce these ACLs, set %s on all nodes.", principalsOf(denials), usergroup.ClaimSetting)
 }
 

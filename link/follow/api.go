@@ -81,8 +81,6 @@ type Status struct {
 	BytesPerSecond int64         `json:"bytesPerSecond"`
 	Topics         []TopicStatus `json:"topics"`
 	Parts          []Part        `json:"parts"`
-	// Warnings need the operator's attention, although the link works.
-	Warnings []string `json:"warnings,omitempty"`
 	// Troubles are the errors and warnings of the link and of all topics, limited to the first maxProblems.
 	Troubles []Trouble `json:"troubles"`
 	// Switch is the last one that was asked for.

@@ -33,7 +33,8 @@ type inspection struct {
 	aclsErr error
 	// authorizerErr says why this cluster must not get the ACLs.
 	authorizerErr error
-	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be stored.
+	// aclsUnknown says that the link is to copy ACLs, and could not learn them in this look. uncopied has the resources whose ACLs could not be
+	// stored, or would not be enforced.
 	aclsUnknown bool
 	uncopied    map[metadata.ACLResource]bool
 	// groupSupport is asked for only if the source has ACLs for groups. groupSupportErr says that no broker has responded.
@@ -238,5 +239,11 @@ func (d *linkCoordinator) syncAccess(ctx context.Context, link *metadata.Link, i
 	if err := decided(outcome, err); err != nil {
 		f.obstacle("", "Not all ACLs and quotas are copied. %v", err)
 		in.uncopied = differingResources(d.o.Cluster.Image(), in.access)
+	}
+	if denials := d.ignoredDenials(in); len(denials) > 0 {
+		f.obstacle("", "%s", describeIgnoredDenials(denials))
+		unenforced := resourcesWith(denials)
+		maps.Copy(unenforced, in.uncopied)
+		in.uncopied = unenforced
 	}
 }

@@ -23,8 +23,6 @@ type Findings struct {
 	Parts  []Part
 	// Obstacles are the errors that prevent a cutover. Troubles are all other errors and warnings.
 	Obstacles, Troubles []Trouble
-	// IgnoredDenials is a warning for the status and for the cutover, or "".
-	IgnoredDenials string `json:"IgnoredDenials,omitempty"`
 	// Ends are the source's, for shadows that do not hear them themselves.
 	Ends []metadata.Cut
 	// Unmirrored is the lag of the source's partitions that have no shadow.
@@ -139,7 +137,6 @@ func (d *linkCoordinator) publish(f Findings) {
 // look makes this cluster what the source is, but for the records. A paused link only looks.
 func (d *linkCoordinator) look(ctx context.Context, link *metadata.Link) Findings {
 	f := Findings{Looked: true, Parts: d.found.Parts, Ends: d.found.Ends, Unmirrored: d.found.Unmirrored, UnmirroredTopics: d.found.UnmirroredTopics}
-	f.IgnoredDenials = d.found.IgnoredDenials
 	f.reportLoss(link)
 	f.reportDivergence(link)
 	if err := d.lookAtSource(ctx, link, &f); err != nil {
@@ -165,7 +162,7 @@ func (d *linkCoordinator) lookAtSource(ctx context.Context, link *metadata.Link,
 		if f.Parts, f.Troubles = synced.Parts, append(f.Troubles, synced.Troubles...); ctx.Err() != nil {
 			return fmt.Errorf("The source does not respond: %w", ctx.Err())
 		}
-		d.ofLastSync, f.IgnoredDenials = synced.Obstacles, synced.IgnoredDenials
+		d.ofLastSync = synced.Obstacles
 	}
 	if !link.Switching() {
 		d.measureLag(ctx, view, f)
@@ -177,7 +174,7 @@ func (d *linkCoordinator) lookAtSource(ctx context.Context, link *metadata.Link,
 func (d *linkCoordinator) sync(ctx context.Context, link *metadata.Link, view *source.View) (f Findings) {
 	began := time.Now()
 	in := d.inspect(ctx, link, d.source, view)
-	f.Parts, f.IgnoredDenials = in.parts, d.ignoredDenials(in)
+	f.Parts = in.parts
 	d.syncAccess(ctx, link, in, &f) // first: a topic may be open to all until its ACLs are here
 	d.publishACLs(link, in, began, d.checkUsers(link, in, began, &f))
 	d.syncTopics(ctx, link, in, &f)

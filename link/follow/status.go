@@ -54,9 +54,6 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	}
 	st.FirstCopy, st.Migration = firstCopyOf(img, r), migrationOf(img, r)
 	st.Troubles = slices.Concat(st.Troubles, unfinishedMoves(l), r.forwarding.Troubles)
-	if warning := r.findings.IgnoredDenials; warning != "" && l.State != metadata.LinkOwn {
-		st.Warnings = []string{warning}
-	}
 	if l.Switching() {
 		st.Awaited = r.findings.Awaited
 	}

@@ -196,9 +196,6 @@ func leftBehind(f *Findings, ignoredObstacles bool) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("The source's %s were NOT copied (%s). Add them here before you give up the source.", p.Name, p.Note))
 		}
 	}
-	if f.IgnoredDenials != "" {
-		warnings = append(warnings, f.IgnoredDenials)
-	}
 	if ignoredObstacles {
 		if f.UnmirroredTopics != "" {
 			warnings = append(warnings, "These topics have records at the source in partitions that were never copied: "+f.UnmirroredTopics+".")

@@ -111,7 +111,6 @@ func printStatus(out io.Writer, all []follow.Status, withTopics bool) error {
 		printFirstCopy(w, s.FirstCopy)
 		if s.State != metadata.LinkOwn {
 			printLacking(w, s.Parts)
-			printWarnings(w, s.Warnings)
 		}
 		if s.Rate > 0 && s.State != metadata.LinkOwn {
 			fmt.Fprintln(w, "each broker copies up to", perSecond(s.Rate))

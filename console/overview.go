@@ -108,10 +108,9 @@ var brokerKeys = []sortKey[brokerRow]{
 }
 
 type dirRow struct {
-	Path             string
-	Err              string
-	Cordoned         bool
-	Used, Size, Logs int64
+	Path       string
+	Err        string
+	Used, Size int64
 }
 
 func (v *visit) brokerRows() []brokerRow {

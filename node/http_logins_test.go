@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
@@ -203,7 +204,7 @@ func TestGateAsksAsListenersDo(t *testing.T) {
 			if tc.user != "" {
 				r.SetBasicAuth(tc.user, tc.password)
 			}
-			c, err := n.Parts().Gate.Identify(r)
+			c, err := n.Parts().Gate.Authenticate(r, auth.UseAPI)
 			if tc.want == "" {
 				if status := webaccess.Refuse(http.Header{}, err); err == nil || status != http.StatusUnauthorized {
 					t.Fatalf("%v, %v", c, err)

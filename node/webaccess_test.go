@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/secure"
 )
@@ -64,12 +65,12 @@ func TestStrangersFromElsewhere(t *testing.T) {
 		}
 		gate := n.newGate(v)
 		enters := func(from string, header http.Header) bool {
-			_, err := gate.Identify(&http.Request{RemoteAddr: from, Host: "localhost", Header: header})
+			_, err := gate.Authenticate(&http.Request{RemoteAddr: from, Host: "localhost", Header: header}, auth.UseAPI)
 			return err == nil
 		}
 		far, proxied := enters("192.0.2.1:1", nil), enters("127.0.0.1:1", http.Header{"X-Forwarded-For": {"192.0.2.1"}})
-		if local := enters("127.0.0.1:1", nil); !local || far != welcome || proxied != welcome || gate.Guarded() != welcome {
-			t.Errorf("%s: local %v, far %v, through a proxy %v, in the console %v", listeners, local, far, proxied, gate.Guarded())
+		if local := enters("127.0.0.1:1", nil); !local || far != welcome || proxied != welcome || gate.Policy().AnonymousRemote != welcome {
+			t.Errorf("%s: local %v, far %v, through a proxy %v, in the console %v", listeners, local, far, proxied, gate.Policy().AnonymousRemote)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (e *TooManyError) Error() string {
 
 func (e *TooManyError) seconds() int { return int(e.Wait/time.Second) + 1 }
 
-// Refuse sets the response headers for a client that Identify or Login rejected, and
+// Refuse sets the response headers for a client that Authenticate or Login rejected, and
 // returns the response's status.
 func Refuse(h http.Header, err error) (status int) {
 	var many *TooManyError
@@ -129,9 +129,6 @@ func Refuse(h http.Header, err error) (status int) {
 	h.Set("Retry-After", "1")
 	return http.StatusServiceUnavailable
 }
-
-// Identify is Authenticate for auth.UseAPI.
-func (g *Gate) Identify(r *http.Request) (Client, error) { return g.Authenticate(r, auth.UseAPI) }
 
 // Authenticate says who sent a request: the user whose password (HTTP Basic) or bearer token it has, or else the
 // holder of the client certificate, or else User:ANONYMOUS. It returns ErrLogin for a wrong password or token, and
@@ -377,11 +374,5 @@ func (g *Gate) Allows(c Client, request string, operation metadata.ACLOperation,
 	return d.Allowed
 }
 
-// Welcome says whom Kafka's listeners serve at the moment.
-func (g *Gate) Welcome() Welcome { return g.o.Welcome() }
-
 // Mechanisms are those of SCRAM whose passwords count.
 func (g *Gate) Mechanisms() []string { return g.o.Mechanisms }
-
-// Guarded says whether clients from elsewhere are served without a login, under access control.
-func (g *Gate) Guarded() bool { return g.o.Welcome().Strangers && g.o.Authorizer != nil }

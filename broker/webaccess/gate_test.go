@@ -73,7 +73,7 @@ func TestIdentify(t *testing.T) {
 			if tc.header != "" {
 				r.Header.Set("Authorization", tc.header)
 			}
-			c, err := g.Identify(r)
+			c, err := g.Authenticate(r, auth.UseAPI)
 			if tc.status != 0 {
 				h := http.Header{}
 				if status := Refuse(h, err); err == nil || status != tc.status || h.Get("WWW-Authenticate") == "" {

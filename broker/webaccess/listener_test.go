@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/certify"
@@ -45,7 +46,7 @@ func serveBoth(t *testing.T, authority *certify.Authority, clear func(net.Addr) 
 		t.Fatal(err)
 	}
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c, err := g.Identify(r)
+		c, err := g.Authenticate(r, auth.UseAPI)
 		if err != nil {
 			w.WriteHeader(Refuse(w.Header(), err))
 			return

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -106,7 +107,7 @@ func (p *Plan) brokerEpoch() int64 {
 // tiered names the topics that have records elsewhere.
 func (p *Plan) tiered() (topics []string) {
 	for r, configs := range p.State.Configs {
-		if r.Type == metadata.ConfigTopic && strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true") {
+		if r.Type == metadata.ConfigTopic && text.IsTrue(configs["remote.storage.enable"]) {
 			topics = append(topics, r.Name)
 		}
 	}

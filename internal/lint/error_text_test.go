@@ -11,7 +11,7 @@ import (
 )
 
 // readsErrorTexts names the files that may decide by the text of an error, because a library's errors have no type.
-// Texts of other nodes belong in internal/rpc/older.go, and texts that the commands get in cmd/cli/internal/reason.
+// Texts that the commands get belong in cmd/cli/internal/reason.
 var readsErrorTexts = map[string]string{
 	"broker/secure/pkcs12.go":      "go-pkcs12",
 	"schema/protobuf/tolerance.go": "protocompile",

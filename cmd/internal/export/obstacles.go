@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -98,7 +99,7 @@ func (p *plan) checkDeletionPaused(v *config.Values) {
 	const key = "log.deletion.paused"
 	paused := v.Bool(key)
 	for _, r := range p.img.ConfigResources(metadata.ConfigBroker) {
-		paused = paused || strings.EqualFold(strings.TrimSpace(p.img.Config(r)[key]), "true")
+		paused = paused || text.IsTrue(p.img.Config(r)[key])
 	}
 	if paused {
 		p.needForce("Kafka lacks "+key+", and deletes and compacts records at once.", "Check the retention of all topics, and remove that setting.")

@@ -20,6 +20,7 @@ type TopicConfig struct {
 	FileDeleteDelayMs    int64
 	FlushMessages        int64
 	FlushMs              int64
+	WriteCaching         bool
 	IndexIntervalBytes   int32
 	MinCleanableRatio    float64
 	MinCompactionLagMs   int64
@@ -82,6 +83,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		FileDeleteDelayMs:         num("file.delete.delay.ms"),
 		FlushMessages:             num("flush.messages"),
 		FlushMs:                   num("flush.ms"),
+		WriteCaching:              get("write.caching").flag,
 		IndexIntervalBytes:        int32(num("index.interval.bytes")),
 		MinCleanableRatio:         get("min.cleanable.dirty.ratio").flt,
 		MinCompactionLagMs:        num("min.compaction.lag.ms"),

@@ -36,16 +36,13 @@ type AppendOptions struct {
 	Guard          uint64
 	TxnVersion     int16
 	StrictSequence bool
-	// SyncInBackground lets the append return before the fsync that flush.messages requires. The caller must then wait for the
-	// high watermark before it acknowledges the records.
-	SyncInBackground bool
-	// Wakeups takes the fetches that the append would wake. It may be nil.
+	// Wakeups takes the fetches that the append would wake, and the sync that it would start. It may be nil.
 	Wakeups *Wakeups
 	// Inspector is as in storage.AppendOptions.
 	Inspector storage.Inspector
 }
 
-// Append stamps records in place and writes them as leader. It does not wait. The records are
+// Append stamps records in place and writes them as leader. It waits only as Appended.AwaitSync does. The records are
 // committed once the high watermark reaches LastOffset+1; see ProduceWait. If NeedsConfirmation,
 // even a client that did not ask for acks=all has to wait for that.
 //
@@ -59,6 +56,9 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.AppendResul
 	res, err := p.AppendChecked(&c)
 	if err == nil && o.Origin == storage.Client {
 		p.CommitDirectly()
+	}
+	if err == nil && o.Acks != -1 {
+		_, err = c.Appended(p, res).AwaitSync()
 	}
 	return res, err
 }
@@ -115,56 +115,35 @@ func (p *Partition) Check(records []byte, o AppendOptions) (Checked, error) {
 	// Checking a compressed batch may take long, and a change of roles must not wait for it.
 	checked, err := log.Check(records, storage.AppendOptions{
 		Origin: o.Origin, Version: o.Version, Now: o.Now,
-		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence, CallerSyncs: o.SyncInBackground,
+		Verify: o.Verify, Guard: o.Guard, TxnVersion: o.TxnVersion, StrictSequence: o.StrictSequence,
 		Inspector: o.Inspector,
 	})
 	return Checked{records: checked, bytes: len(records), opts: o}, err
 }
 
-// AppendChecked is the second half of Append. It writes the records, and syncs them if the topic
-// requires that, before they count for the high watermark. The followers copy them during the sync.
+// AppendChecked is the second half of Append. It writes the records, and requests their sync. The followers copy them meanwhile.
 func (p *Partition) AppendChecked(c *Checked) (storage.AppendResult, error) {
-	return p.appendChecked(c, func() { p.offerToFollowers(true) })
-}
-
-func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.AppendResult, error) {
 	if p.Stalled() {
 		return storage.AppendResult{}, errStalled
 	}
+	c.opts.Wakeups.beforeWriteTo(p.log.Load())
 	p.role.RLock()
-	holdsRole := true
-	defer func() {
-		if holdsRole {
-			p.role.RUnlock()
-		}
-	}()
+	defer p.role.RUnlock()
 	l, log, err := p.takes(&c.opts)
 	if err != nil {
 		return storage.AppendResult{}, err
 	}
 	c.appendedIn = l.tenure
 	writing := p.beginRequest()
-	res, err := log.AppendNotifying(c.records, p.state.leaderEpoch, beforeSync)
+	res, err := log.AppendChecked(c.records, p.state.leaderEpoch)
 	writing.End()
-	if err == nil && c.opts.SyncInBackground && log.AwaitsSync(res.LastOffset+1) {
-		beforeSync()
-		holdsRole = false
-		l.syncInBackground(log, res.LastOffset+1, int64(c.bytes))
-		return res, nil
-	}
-	// Whatever became of this append, what the log has synced counts. An earlier append may have failed between its write and
-	// its sync, and then a retry finds a duplicate.
-	end := log.RecoveryPoint()
-	if err == nil {
-		end = max(end, res.LastOffset+1)
-	}
-	p.mu.Lock()
-	if end > l.logEnd || err == nil && !res.Duplicate {
+	if err == nil && !res.Duplicate {
+		p.mu.Lock()
 		p.wakeups = c.opts.Wakeups
-		l.appended(end, int64(c.bytes))
+		l.appended(res.LastOffset+1, int64(c.bytes))
 		p.wakeups = nil
+		p.mu.Unlock()
 	}
-	p.mu.Unlock()
 	if errors.Is(err, kerr.OutOfOrderSequenceNumber) && p.isIsolated() {
 		// A new leader may have the batches that this one lacks, and the producer would give up on a gap that is none.
 		return res, fmt.Errorf("%w: a sequence is missing, and this broker cannot confirm that it still leads", kerr.NotLeaderForPartition)
@@ -173,13 +152,6 @@ func (p *Partition) appendChecked(c *Checked, beforeSync func()) (storage.Append
 		return res, p.withBucketProblem(err)
 	}
 	return res, nil
-}
-
-// AppendSyncs predicts whether an append of these records will wait for an fsync. Callers run such
-// appends to different partitions at the same time.
-func (p *Partition) AppendSyncs(records []byte) bool {
-	log := p.log.Load()
-	return log != nil && log.AppendSyncs(records)
 }
 
 // CheckCost is storage.Log.CheckCost.

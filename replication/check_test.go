@@ -27,7 +27,7 @@ func TestRoleChangesDuringCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { m.Close(t.Context()) })
-	cfg := storage.DefaultLogConfig()
+	cfg := cachingConfig()
 	cfg.LogAppendTime = true
 	log, err := m.CreateLogIn(m.DirPaths()[0], storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, cfg)
 	if err != nil {

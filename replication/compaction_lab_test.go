@@ -36,7 +36,7 @@ type compactedReplica struct {
 
 func newCompactedReplica(t *testing.T, id int32, processes map[int32]int64) *compactedReplica {
 	t.Helper()
-	cfg := storage.DefaultLogConfig()
+	cfg := cachingConfig()
 	cfg.Compact, cfg.Delete, cfg.MinCleanableRatio = true, false, 0
 	cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = 100, deleteRetention.Milliseconds(), 0
 	r := &compactedReplica{t: t, processes: processes, maxBytes: 1}

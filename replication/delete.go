@@ -114,6 +114,10 @@ type LowWatermarkWait struct {
 // replicas that are up, once that has reached what was deleted up to. If ctx
 // ends first it is REQUEST_TIMED_OUT; the records are deleted all the same.
 func (w *LowWatermarkWait) Wait(ctx context.Context) (int64, error) {
+	if err := w.syncStart(); err != nil {
+		w.leadership.dropLow(w)
+		return Unknown, err
+	}
 	select {
 	case <-w.done: // the timeout may be 0
 		return w.low, w.err
@@ -126,6 +130,12 @@ func (w *LowWatermarkWait) Wait(ctx context.Context) (int64, error) {
 		return Unknown, kerr.RequestTimedOut
 	}
 	return w.low, w.err
+}
+
+// syncStart is a part of the wait, so that the partitions of a request share one fsync.
+func (w *LowWatermarkWait) syncStart() error {
+	defer w.leadership.beginRequest().End()
+	return w.leadership.log.Load().SyncStart()
 }
 
 func (w *LowWatermarkWait) finish(low int64, err error) {

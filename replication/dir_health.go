@@ -23,7 +23,6 @@ const (
 type dirHealth struct {
 	*diskwatch.Watch
 	dirEvents
-	backgroundSyncs atomic.Int32
 	// rejects says that requests for the replicas are rejected, because they would hang.
 	rejects atomic.Bool
 

@@ -609,9 +609,10 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 		f.servedFirst = resp.Partitions[i].PartitionID
 	}
 	f.confirmCopies()
-	// The appends that wait for an fsync run last, and at the same time. All of them end before
-	// the next request, which tells the leader what this broker has.
+	// The partitions that store a compaction state, which takes an fsync, run last and at the same time. These fsyncs and those of
+	// flush.messages end before the next request, which tells the leader what this broker has.
 	var syncing []fetchedFor
+	var unsynced []*Partition
 	var work background.Work
 	bulk, givesWay := resp.recordBytes() >= background.BulkBytes, f.cfg.kind.settings().givesWay
 	if bulk && !givesWay {
@@ -626,7 +627,7 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 		switch {
 		case !known: // removed, or in another epoch by now
 		case n.syncing: // named twice; the next request asks for what follows the first
-		case got.Err == nil && got.Diverging == nil && (n.p.AppendSyncs(got.Records) || n.p.storesCompaction(got)):
+		case got.Err == nil && got.Diverging == nil && n.p.storesCompaction(got):
 			n.syncing = true
 			syncing = append(syncing, fetchedFor{n, got})
 		default:
@@ -635,7 +636,9 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 			} else if bulk && f.cfg.kind == bucketFetcher {
 				work.YieldBriefly()
 			}
-			f.apply(ctx, n, got)
+			if f.apply(ctx, n, got); n.p.awaitsSync() {
+				unsynced = append(unsynced, n.p)
+			}
 		}
 	}
 	if len(syncing) > 0 {
@@ -644,6 +647,12 @@ func (f *fetcher) processResponse(ctx context.Context, resp *FetchResponse, requ
 			s.n.syncing = false
 		})
 	}
+	for _, s := range syncing {
+		if s.n.p.awaitsSync() {
+			unsynced = append(unsynced, s.n.p)
+		}
+	}
+	syncCopies(unsynced)
 	if f.epoch == 0 {
 		f.renew() // the leader keeps no session for us
 	}

@@ -56,7 +56,7 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 		log.FlushSoon()
 		return FetchPosition{}, errSyncing
 	}
-	return at, nil
+	return at, log.SyncStart() // the leader acknowledges a purge when all replicas have reported it
 }
 
 // errSyncing says that there is no position yet. A position confirms the records below it, so they must first be synced as far as

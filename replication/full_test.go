@@ -21,7 +21,7 @@ func logOnVolume(t *testing.T, capacity int64) (*storage.Manager, *storage.Log) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, storage.DefaultLogConfig())
+	log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, cachingConfig())
 	if err != nil {
 		t.Fatal(err)
 	}

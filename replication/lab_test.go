@@ -60,7 +60,7 @@ func closeLogs(tb testing.TB, logs *storage.Manager) {
 func newLog(tb testing.TB) *storage.Log {
 	tb.Helper()
 	logs := openLogs(tb)
-	log, err := logs.CreateLogIn(logs.DirPaths()[0], storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, storage.DefaultLogConfig())
+	log, err := logs.CreateLogIn(logs.DirPaths()[0], storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, cachingConfig())
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -153,7 +153,11 @@ func from(offset int64) ReadOptions {
 // newManager is the manager of broker 1.
 func newManager(tb testing.TB, logs *storage.Manager) *Manager {
 	tb.Helper()
-	return New(Options{Logs: logs, NodeID: 1, Config: config.Defaults(), Now: time.Now, Log: zerolog.Nop()})
+	values, _, err := config.Build(config.Source{Name: "test", Lines: []config.Line{{Key: "log.write.caching", Value: "true"}}}) // see cachingConfig
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return New(Options{Logs: logs, NodeID: 1, Config: values, Now: time.Now, Log: zerolog.Nop()})
 }
 
 // world is a cluster as broker 1 sees it.

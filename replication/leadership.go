@@ -27,7 +27,6 @@ type leadership struct {
 	savedStart savedStart
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
-	syncs      backgroundSync
 }
 
 // tenure is the state that one leadership passes to the next if the broker stays the leader. No other leader has truncated the log
@@ -163,7 +162,7 @@ func (l *leadership) appended(end, bytes int64) {
 func (l *leadership) advance() {
 	s := &l.state
 	progress := Progress{
-		Leader: l.env.nodeID, LogEnd: l.logEnd, Current: l.watermark.Load(),
+		Leader: l.env.nodeID, LogEnd: l.committableEnd(), Current: l.watermark.Load(),
 		ISR: l.countedISR(), Followers: l.followers, MinISR: s.requiredISR(),
 		NowMs: l.nowForLag(), MaxLagMs: l.env.maxLagMs, Eligible: l.eligible,
 	}

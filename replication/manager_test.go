@@ -293,7 +293,7 @@ func TestConfigReachesTheLogs(t *testing.T) {
 // The configuration in use is the one of every field of storage.LogConfig that
 // a topic can set.
 func TestLogConfigOfDefaults(t *testing.T) {
-	got, want := logConfig(newManager(t, openLogs(t)).opts.Config.Topic(nil)), storage.DefaultLogConfig()
+	got, want := logConfig(newManager(t, openLogs(t)).opts.Config.Topic(nil)), cachingConfig()
 	if got != want {
 		t.Errorf("defaults\n%+v, storage's\n%+v", got, want)
 	}

@@ -173,9 +173,6 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 	}
 	start := l.tierStart(log)
 	l.mu.Lock()
-	if synced := log.RecoveryPoint(); synced > l.logEnd { // an earlier append failed between its write and its sync
-		l.appended(synced, 0)
-	}
 	c := l.copying
 	if f.LogStart != c.sourceStart {
 		c.endAtStart = f.HighWatermark

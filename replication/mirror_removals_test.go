@@ -11,7 +11,6 @@ import (
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/storage"
 )
 
 // The link is never interrupted, and the records' timestamps are recent. Only the lag tells that a marker may be gone.
@@ -19,7 +18,7 @@ func TestShadowThatLagsPastARemovalStartsOver(t *testing.T) {
 	s := newShadow(t, 1, 2)
 	var elapsed time.Duration
 	s.env.elapsed = func() time.Duration { return elapsed }
-	cfg := storage.DefaultLogConfig()
+	cfg := cachingConfig()
 	cfg.Compact, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = true, time.Hour.Milliseconds(), 0
 	s.setConfig(cfg)
 	getsAt := func(offset int64) error {
@@ -61,7 +60,7 @@ func TestShadowThatResumesAndLagsPastARemovalStartsOver(t *testing.T) {
 	written := time.Now()
 	now := written
 	s.env.now = func() time.Time { return now }
-	cfg := storage.DefaultLogConfig()
+	cfg := cachingConfig()
 	cfg.Compact, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = true, time.Minute.Milliseconds(), 0
 	s.setConfig(cfg)
 	getsAt := func(offset int64) error {
@@ -84,7 +83,7 @@ func TestShadowThatResumesAndLagsPastARemovalStartsOver(t *testing.T) {
 // A follower that was away may have records of an earlier copy, whose tombstones the source has removed since.
 func TestShadowThatCopiesIntoAnEmptyLogBeginsAnOrigin(t *testing.T) {
 	s := newShadow(t, 1)
-	cfg := storage.DefaultLogConfig()
+	cfg := cachingConfig()
 	cfg.Compact = true
 	s.setConfig(cfg)
 	if err := s.enableCompactionRules(); err != nil {
@@ -119,7 +118,7 @@ func TestOldShadowPassesTheGapOfARestoreUnlessCompacted(t *testing.T) {
 		nextRecord int64
 		want       error
 	}{{false, 100, nil}, {true, 100, mustStartOver{compaction.Lag}}, {false, 101, mustStartOver{compaction.Lag}}} {
-		s, cfg := newShadow(t, 1), storage.DefaultLogConfig()
+		s, cfg := newShadow(t, 1), cachingConfig()
 		cfg.Compact, cfg.DeleteRetentionMs = c.compact, 0
 		s.setConfig(cfg)
 		s.mustGet(5, 3)

@@ -186,7 +186,7 @@ func TestGapAtTheEndIsSkippedOnlyIfCompacted(t *testing.T) {
 		compact   bool
 		from, end int64
 	}{{false, 3, 3}, {true, 2, 3}, {true, 3, 9}} {
-		cfg := storage.DefaultLogConfig()
+		cfg := cachingConfig()
 		cfg.Compact = c.compact
 		s.setConfig(cfg)
 		if err := s.SkipGap(c.from, 9, 6); err != nil || s.status().End != c.end {

@@ -38,8 +38,6 @@ func (p *Partition) await(a *ack) {
 	switch l, err := p.leadsIn(a.in); {
 	case err != nil:
 		a.fire(a.in.unlessCommitted(a.offset, err))
-	case l.syncError(a.offset) != nil:
-		a.fire(l.syncs.err)
 	case p.watermark.Load() < a.offset:
 		l.acks.add(a)
 	default:

@@ -19,9 +19,6 @@ func (p *Partition) push(from int64) {
 		switch n.bound {
 		case BoundLogEnd:
 			bytes, n.credited = g.appended-n.credited, g.appended
-			if p.logEnd <= g.offered {
-				bytes = 0 // the followers were woken for these records before the sync
-			}
 		case BoundHighWatermark:
 			bytes, n.credited = g.visible-n.credited, g.visible
 			urgent = unmeasured

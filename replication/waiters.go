@@ -307,8 +307,6 @@ type progress struct {
 	// unmeasured is the offset below which steps are incomplete: the records were there before, or
 	// there were too many appends to keep a step for each.
 	unmeasured int64
-	// offered is the log's end when offerToFollowers last woke the followers.
-	offered int64
 	// stable is the last stable offset as of the last look, and stableLags whether it was below the
 	// high watermark then. They are kept only while there is a watch for it.
 	stable     int64
@@ -351,7 +349,7 @@ func (g *progress) reached(mark int64) {
 // restart forgets the steps, because the log now ends at logEnd by other means.
 func (g *progress) restart(logEnd int64) {
 	g.steps, g.head = g.steps[:0], 0
-	g.visible, g.unmeasured, g.offered = g.appended, logEnd, 0
+	g.visible, g.unmeasured = g.appended, logEnd
 }
 
 // Watcher is one fetch session, or one fetch without a session. A Watcher owns many watches and waits

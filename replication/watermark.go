@@ -3,7 +3,7 @@ package replication
 // Progress is all that decides where a leader's high watermark stands.
 type Progress struct {
 	Leader int32
-	// LogEnd is the leader's own log end offset.
+	// LogEnd is the end of the leader's own records, as far as they are synced if they have to be.
 	LogEnd int64
 	// Current is the high watermark so far.
 	Current int64

@@ -35,20 +35,13 @@ func (l *Log) Check(records []byte, opts AppendOptions) (Checked, error) {
 }
 
 // AppendChecked stamps base offset and leader epoch into the records IN PLACE, and writes them. The
-// caller may reuse the records when it returns.
+// caller may reuse the records when it returns. No append waits for a sync: see AwaitsSync.
 func (l *Log) AppendChecked(c Checked, leaderEpoch int32) (AppendResult, error) {
-	return l.AppendNotifying(c, leaderEpoch, nil)
-}
-
-// AppendNotifying is AppendChecked. If flush.messages requires an fsync, AppendNotifying calls
-// beforeSync when the records can be read and before it waits for the fsync. beforeSync may be nil,
-// and runs without the log's locks.
-func (l *Log) AppendNotifying(c Checked, leaderEpoch int32, beforeSync func()) (AppendResult, error) {
 	c.opts.LeaderEpoch = leaderEpoch
 	if c.opts.stampTime {
 		protocol.Batch(c.records).SetLogAppendTime(c.opts.Now.UnixMilli())
 	}
-	return l.append(c.records, c.cfg, c.opts, beforeSync)
+	return l.append(c.records, c.cfg, c.opts)
 }
 
 // AppendAsFollower writes batches fetched from the leader of leaderEpoch as they are, apart from
@@ -63,7 +56,7 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendResult,
 	if err := l.leap(records); err != nil {
 		return AppendResult{}, err
 	}
-	return l.append(records, l.cfg.Load(), AppendOptions{Origin: Replication, Now: l.now()}, nil)
+	return l.append(records, l.cfg.Load(), AppendOptions{Origin: Replication, Now: l.now()})
 }
 
 // needsName says whether the active segment must get its name before it takes these batches. Recovery names a segment after its first
@@ -83,16 +76,10 @@ func (l *Log) nameRolled() error {
 }
 
 // append writes checked batches.
-func (l *Log) append(records []byte, cfg *LogConfig, opts AppendOptions, beforeSync func()) (AppendResult, error) {
+func (l *Log) append(records []byte, cfg *LogConfig, opts AppendOptions) (AppendResult, error) {
 	res, work, err := l.appendLocked(records, cfg, opts)
 	if work {
 		l.nudge(l)
-	}
-	if err == nil && !opts.CallerSyncs && res.LastOffset+1-l.recoveryPoint.Load() >= cfg.FlushMessages {
-		if beforeSync != nil {
-			beforeSync()
-		}
-		err = l.flushTo(res.LastOffset + 1)
 	}
 	return res, err
 }

@@ -96,6 +96,10 @@ func closeLogs(ctx context.Context, logs []*Log) error {
 }
 
 func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
+	d.journal.close()
+	if err := d.journal.remove(); err != nil {
+		return err
+	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {
 		if err := m.checkpoint(d, file); err != nil {
 			return err

@@ -26,6 +26,7 @@ type LogConfig struct {
 	FileDeleteDelayMs  int64
 	FlushMessages      int64
 	FlushMs            int64
+	WriteCaching       bool
 	MaxMessageBytes    int32
 	// MaxDecompressedBytes bounds each record of a compressed batch; 0: nothing does.
 	MaxDecompressedBytes int32

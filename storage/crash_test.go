@@ -30,6 +30,7 @@ type survivor struct {
 	// One of these was the log: before the step that the crash interrupted, or after it.
 	before, after *model
 	floor         int64 // everything below was durable
+	flushed       int64 // the same without the journal
 	kill          bool  // only the process ended: all whole batches must be there
 	lostID        bool  // the log was never flushed and has lost its topic id, so a broker would set it aside
 }
@@ -218,7 +219,7 @@ func (r *crashRig) crashOnce(kill bool) error {
 	s := &survivor{kill: kill}
 	var picture *vfs.Mem
 	for picture == nil { // some steps touch no file
-		s.before, s.floor = r.model.clone(), r.l.RecoveryPoint()
+		s.before, s.floor, s.flushed = r.model.clone(), r.durable(), r.l.RecoveryPoint()
 		at := r.rng.IntN(12)
 		seed := r.rng.Uint64()
 		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
@@ -232,9 +233,9 @@ func (r *crashRig) crashOnce(kill bool) error {
 		}
 		if picture == nil && r.faulty.Ops() > 0 {
 			picture = r.picture(kill, seed)
-			s.before, s.floor = r.model.clone(), r.l.RecoveryPoint()
+			s.before, s.floor = r.model.clone(), r.durable()
 		}
-		s.floor = min(s.floor, r.l.RecoveryPoint()) // a truncation lowers it
+		s.floor = min(s.floor, r.durable()) // a truncation lowers it
 	}
 	r.faulty.SetRule(nil)
 	s.after = r.model.clone()
@@ -264,7 +265,8 @@ func (s *survivor) rescue(disk *vfs.Mem) (err error) {
 	if lastSnapshotIn(files) <= 0 {
 		return nil
 	}
-	s.before.saved = 0 // the log start stays behind in the checkpoint
+	s.before.saved = 0                // the log start stays behind in the checkpoint
+	s.floor = min(s.floor, s.flushed) // and so does the journal
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, startNotesFile} {
 		err = errors.Join(err, writeFileAtomic(disk, "data/"+file, nil), removeDurably(disk, "data/"+file))
 	}
@@ -319,7 +321,7 @@ func (r *crashRig) recoverFrom(picture *vfs.Mem, s *survivor) error {
 		}
 		if picture == nil {
 			r.faulty.SetRule(nil)
-			r.model = cut
+			r.model, r.confirmed = cut, min(r.confirmed, s.floor, cut.end)
 			r.epoch = max(r.epoch, r.l.LatestEpoch())
 			return nil
 		}
@@ -373,7 +375,7 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 	before := r.model.clone()
 	floor := int64(0)
 	for range 60 {
-		before, floor = r.model.clone(), r.l.RecoveryPoint()
+		before, floor = r.model.clone(), r.durable()
 		if stepErr = r.step(); errors.Is(stepErr, ErrNoCopy) {
 			stepErr = r.model.compare(r.l) // the one failure after which the log goes on, unchanged
 		}
@@ -402,7 +404,7 @@ func runFault(seed uint64, n int, fault vfs.Fault, kinds []vfs.OpKind) (hit bool
 	if stepErr != nil && r.failed != nil {
 		r.failed(after)
 	}
-	s := &survivor{before: before, after: after, floor: min(floor, r.l.RecoveryPoint())}
+	s := &survivor{before: before, after: after, floor: min(floor, r.durable())}
 	r.m.unlock()
 	return true, r.recoverFrom(r.picture(false, uint64(n)), s)
 }

@@ -50,6 +50,8 @@ type logDir struct {
 
 	stamp      dirStamp
 	startNotes startNotes
+	journal    *journal
+	syncer     *syncer
 
 	ckptMu sync.Mutex
 	// Offsets in the checkpoint files as written last. Guarded by ckptMu.
@@ -275,9 +277,12 @@ func sameOffsets(a, b map[TopicPartition]int64) bool {
 	return true
 }
 
-// lower makes sure that no checkpoint of a log says more than off, now and durably. After an error the log is unchanged.
+// lower makes sure that neither a checkpoint nor the journal says more of a log than off, now and durably. After an error the log is unchanged.
 func (d *logDir) lower(l *Log, off int64) error {
 	if err := l.lowerSavedOffsets(off); err != nil {
+		return err
+	}
+	if err := l.unsyncFrom(off); err != nil {
 		return err
 	}
 	d.ckptMu.Lock()
@@ -297,15 +302,19 @@ func (d *logDir) lower(l *Log, off int64) error {
 	}
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
 	l.start.Store(min(l.start.Load(), off))
+	l.syncedStart.Store(0)
 	l.cleaned.Store(min(l.cleaned.Load(), off))
 	l.truncations++
 	l.lowestTruncation = min(l.lowestTruncation, off)
 	return nil
 }
 
-// forget makes sure that a new log inherits no offset from an old one of its name. One write leaves out all logs that
+// forget makes sure that a new log inherits no offset and no record from an old one of its name. One write leaves out all logs that
 // were deleted, so the other partitions of a topic that is created again need none.
 func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
+	if err := d.syncer.truncate(noteKey{id, tp.Partition}, 0); err != nil {
+		return err
+	}
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
 	if err := d.startNotes.lower(noteKey{id, tp.Partition}, 0); err != nil {

@@ -181,6 +181,7 @@ func (m *Manager) recall(s strayLog) error {
 
 // loadLate loads a log that the start did not load. No checkpoint describes it.
 func (l *Log) loadLate() error {
+	l.linked = true
 	if err := l.load(loadState{late: true}); err != nil {
 		return l.dir.failOpen(fmt.Errorf("load %s: %w", l.tp, err))
 	}

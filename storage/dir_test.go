@@ -505,15 +505,13 @@ func TestFlushOfADeletedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := DefaultLogConfig()
-	cfg.FlushMessages = 1
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, cfg)
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
 	add := func() error {
 		_, err := l.AppendAsLeader(guardBatch(10, protocol.BatchParams{}), AppendOptions{Version: 9})
-		return err
+		return errors.Join(err, l.BeginSync().Wait())
 	}
 	if err := add(); err != nil {
 		t.Fatal(err)

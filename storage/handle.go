@@ -18,6 +18,9 @@ type handle struct {
 	mu sync.Mutex // innermost
 	// sliceEnds has the end position of each user that is a Slice. Other users may read anywhere.
 	sliceEnds []int64
+
+	syncing sync.Mutex
+	syncErr error
 }
 
 func newHandle(f vfs.File) *handle {
@@ -31,6 +34,17 @@ func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
 		h.file.Close()
 	}
+}
+
+// sync fails for good once it has failed. Linux reports a failed write-back to one fsync of a descriptor, and another fsync that ran at
+// the same time would succeed.
+func (h *handle) sync() error {
+	h.syncing.Lock()
+	defer h.syncing.Unlock()
+	if h.syncErr == nil {
+		h.syncErr = h.file.Sync()
+	}
+	return h.syncErr
 }
 
 // limitToSlice says that the caller reads only below a position, until it calls releaseSlice.

@@ -57,7 +57,7 @@ type Log struct {
 	cfg  atomic.Pointer[LogConfig]
 
 	// housekeepingMu serializes housekeeping: flush, sealing, retention, truncation and close. It is taken before mu, and
-	// may be held during fsync and rename. An append never waits for it, except for the fsync that flush.messages requires.
+	// may be held during fsync and rename. An append never waits for it, and a sync only if it needs a flush (durable.go).
 	housekeepingMu sync.Mutex
 	recoveryPoint  atomic.Int64      // everything below is durable; written under housekeepingMu
 	dirUnsynced    bool              // names in the log's directory changed since the last SyncDir. housekeepingMu
@@ -108,6 +108,7 @@ type Log struct {
 	segs          atomic.Pointer[[]*segment] // ascending; replaced as a whole under mu
 	start         atomic.Int64               // log start offset; written under mu
 	startNeeds    atomic.Int64               // see startMayLast; written before start
+	syncedStart   atomic.Int64               // see SyncStart
 	hw            atomic.Int64
 	firstUnstable atomic.Int64 // -1: none; written under mu
 	txnsKnownFrom atomic.Int64 // producers.snapshotOffset; written under mu
@@ -117,8 +118,16 @@ type Log struct {
 
 	deletingOldest atomic.Bool // segs lacks segments whose files still exist
 
-	tailMu sync.RWMutex // innermost; guards tail, held for a few instructions
+	tailMu sync.RWMutex // innermost; guards the next three fields, held for a few instructions
 	tail   tail
+	// synced is where the last sync or flush ended. Its segment is nil until the first flush, and after a truncation.
+	synced position
+	// syncedTruncations counts the truncations, so that a sync notices one.
+	syncedTruncations int64
+
+	syncs syncRequests
+	// linked says that the log's directory may be on another disk. A start may not find such a log, so it does not use the journal.
+	linked bool
 
 	cleaned     atomic.Int64 // where the next clean begins; -1: never cleaned. Written under logDir.ckptMu
 	truncations int64        // how often the log was truncated or changed its compaction rules. logDir.ckptMu
@@ -198,6 +207,9 @@ func (l *Log) SetConfig(cfg LogConfig) { l.cfg.Store(&cfg) }
 
 // Err is not nil if the log's directory is offline: kerr.KafkaStorageError with the cause.
 func (l *Log) Err() error { return l.dir.err() }
+
+// Closed says that the Manager is being closed, or has taken the log out of service.
+func (l *Log) Closed() bool { return l.stopped.Load() || l.removed.Load() }
 
 // LogStartOffset is the first offset that may be read.
 func (l *Log) LogStartOffset() int64 { return l.start.Load() }

@@ -8,7 +8,7 @@ import (
 
 // SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
 // by the next retention. An offset above the high watermark is kerr.OffsetOutOfRange; one that is not above the log start
-// does nothing. The new log start survives the end of the process (startnotes.go), and is durable after the next checkpoint.
+// does nothing. The new log start survives the end of the process (startnotes.go), and is durable after SyncStart or the next checkpoint.
 // A call that ends with a storage error may still take effect after a restart.
 func (l *Log) SetLogStartOffset(off int64) error {
 	if cfg := l.cfg.Load(); cfg.Internal && !cfg.Compact && off > l.start.Load() {
@@ -33,6 +33,21 @@ func (l *Log) SetLogStartOffset(off int64) error {
 	return nil
 }
 
+// SyncStart makes the log start durable, unless the log has write.caching. One fsync serves all logs of the directory.
+func (l *Log) SyncStart() error {
+	start := l.start.Load()
+	if start <= l.syncedStart.Load() || l.cfg.Load().WriteCaching || !l.needsNote(start) {
+		return nil
+	}
+	l.dir.ckptMu.Lock()
+	defer l.dir.ckptMu.Unlock()
+	if err := errors.Join(l.dir.err(), l.dir.startNotes.sync()); err != nil {
+		return err
+	}
+	l.syncedStart.Store(min(start, l.start.Load())) // a truncation may have come between
+	return nil
+}
+
 // needsNote says whether a log start belongs in the directory's startNotes. That of an internal topic has to wait for startMayLast.
 func (l *Log) needsNote(start int64) bool {
 	return l.hasFilesBelow(start) && l.ID() != (TopicID{}) && !l.cfg.Load().Internal
@@ -41,7 +56,7 @@ func (l *Log) needsNote(start int64) bool {
 // noteStart lets a log start survive the end of the process. Under housekeepingMu.
 func (l *Log) noteStart(start int64) {
 	if l.needsNote(start) {
-		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, l.dir.startNotes.boot})
+		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, l.dir.startNotes.boot, !l.cfg.Load().WriteCaching})
 	}
 }
 

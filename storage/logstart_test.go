@@ -94,7 +94,7 @@ func TestOutdatedNoteOfALogStartHidesNothing(t *testing.T) {
 	} {
 		r := committedRig(t)
 		end := r.l.LogEndOffset()
-		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end, machineBoot()}
+		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end, machineBoot(), false}
 		change(&note)
 		r.l.dir.startNotes.note(r.l, note)
 		disk := r.mem.KillClone()
@@ -180,7 +180,7 @@ func TestCheckpointMakesUpForAMissingNote(t *testing.T) {
 	must(t, r.m.CheckpointLogStarts())
 	data, err := readFile(r.mem.CrashClone(1), "data/"+startNotesFile, smallFileLimit)
 	must(t, err)
-	if got, want := parseStartNotes(data), (startNote{r.l.noteKey(), r.l.EpochAt(4), 5, machineBoot()}); !slices.Equal(got, []startNote{want}) {
+	if got, want := parseStartNotes(data), (startNote{r.l.noteKey(), r.l.EpochAt(4), 5, machineBoot(), true}); !slices.Equal(got, []startNote{want}) {
 		t.Errorf("the notes are %v, want %v", got, want)
 	}
 }
@@ -218,7 +218,7 @@ func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
 }
 
 func FuzzStartNotes(f *testing.F) {
-	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100, 5}.encode(), []byte("torn")))
+	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100, 5, true}.encode(), []byte("torn")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, n := range parseStartNotes(data) {
 			if again := parseStartNotes(n.encode()); n.start < 0 || !slices.Equal(again, []startNote{n}) {

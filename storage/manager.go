@@ -132,6 +132,8 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 			d = &logDir{fs: m.opts.FS, path: name, space: spaces[i], onFail: m.opts.OnDirFailure, epoch: -1, watch: diskwatch.New()}
 			_ = d.fail(err) // told below
 		}
+		d.journal = m.newJournal(d)
+		d.syncer = newSyncer(d, d.journal)
 		m.dirs = append(m.dirs, d)
 	}
 	m.noteSiblings()
@@ -214,6 +216,7 @@ func (m *Manager) unlock() {
 	m.retryingFS.Close()
 	for _, d := range m.dirs {
 		d.startNotes.close()
+		d.journal.close()
 		if d.lock != nil {
 			d.lock.Close()
 		}
@@ -229,6 +232,7 @@ func (m *Manager) readCheckpoints(d *logDir) {
 		}
 		d.written[file] = offsets
 	}
+	d.journal.findMark(d.written[recoveryPointFile])
 }
 
 // loadDir loads the logs that were found in a directory, several at a time.
@@ -243,6 +247,10 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		noted[n.noteKey] = n
 	}
 	started := m.opts.Now()
+	journaled, err := d.journal.read(m.opts.Log)
+	if err != nil {
+		return err
+	}
 	var load []*Log
 	d.deleted = map[string]bool{}
 	for _, e := range entries {
@@ -265,6 +273,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 			continue
 		}
 		l := m.newLog(d, tp, m.opts.Defaults)
+		l.linked = e.Link
 		m.logs[tp] = l
 		d.logs++
 		load = append(load, l)
@@ -288,7 +297,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		err := l.load(loadState{
 			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
 			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
-			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()],
+			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journaled: journaled[l.noteKey()],
 		})
 		if errors.Is(err, errNoLog) {
 			m.passOver(l)
@@ -306,6 +315,9 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	if err := d.journal.endReplay(journaled, load); err != nil {
 		return err
 	}
 	d.startNotes.resume(slots, load)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -296,6 +297,8 @@ type rig struct {
 	cfg   LogConfig
 
 	thresholds thresholds
+	// confirmed is the offset below which a sync has promised the records, also in an earlier life.
+	confirmed int64
 
 	failed func(*model) // what the last step would have changed, if it ended with an error
 }
@@ -357,7 +360,7 @@ func tinyThresholds(seed uint64) thresholds {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	return thresholds{
 		keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3),
-		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200),
+		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200), journalFileBytes: (2 + rng.Int64N(6)) * journalPage,
 	}
 }
 
@@ -400,10 +403,16 @@ func (r *rig) batch() ([]byte, Origin) {
 // step does one random thing to log and model. An error means that the disk failed.
 func (r *rig) step() error {
 	r.failed = nil
+	defer func() {
+		r.m.awaitSyncs()
+		r.confirmed = min(r.confirmed, r.model.end)
+	}()
 	r.now = r.now.Add(time.Duration(r.rng.IntN(1000)) * time.Millisecond)
 	switch k := r.rng.IntN(100); {
-	case k < 70:
+	case k < 56:
 		return r.append()
+	case k < 70:
+		return r.sync()
 	case k < 74:
 		return r.replicate()
 	case k < 80:
@@ -425,6 +434,17 @@ func (r *rig) step() error {
 	return r.l.Err()
 }
 
+func (r *rig) sync() error {
+	err := r.l.BeginSync().Wait()
+	if r.m.awaitSyncs(); err == nil {
+		r.confirmed = r.model.end
+	}
+	return cmp.Or(err, r.l.Err())
+}
+
+// durable is the offset below which a power cut must leave the records.
+func (r *rig) durable() int64 { return max(r.l.Durable(), r.confirmed) }
+
 func (r *rig) append() error {
 	b, origin := r.batch()
 	if r.rng.IntN(12) == 0 {
@@ -442,6 +462,9 @@ func (r *rig) append() error {
 	}
 	if r.rng.IntN(4) > 0 {
 		r.l.SetHighWatermark(r.model.end)
+	}
+	if r.l.AwaitsSync(r.model.end) {
+		return r.sync()
 	}
 	return nil
 }

@@ -483,6 +483,9 @@ func (mv *Move) announce(s moveSample) error {
 		}
 		whole = s.segs[i+1].base
 	}
+	if err := d.syncer.truncate(l.noteKey(), 0); err != nil { // the log may have been in that directory a moment ago
+		return err
+	}
 	d.ckptMu.Lock()
 	n.segs.Store(&made)
 	n.recoveryPoint.Store(whole)

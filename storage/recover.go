@@ -21,6 +21,7 @@ type loadState struct {
 	highWatermark int64
 	cleaned       int64     // the cleaner's checkpoint
 	noted         startNote // may be later than logStart
+	journaled     []journaledBatch
 	// late says that the log is loaded after the start, and that no checkpoint describes it.
 	late bool
 	// snapshot is the offset of the log's last producer snapshot, below which all was durable, or noSnapshot. Set by load.
@@ -104,6 +105,12 @@ func (l *Log) load(st loadState) error {
 	if err != nil {
 		return err
 	}
+	if !l.dirUnsynced && l.recoveryPoint.Load() == l.tail.end {
+		l.noteFlushed(position{l.active, l.tail.size, l.tail.end})
+	}
+	if err := l.replayJournal(st.journaled); err != nil {
+		return err
+	}
 	if l.active.offsets.unwritten() >= l.thresholds.spillEntries*offsetEntrySize {
 		if err := l.active.writeIndexes(false); err != nil && !lacksSpace(err) {
 			return err
@@ -154,7 +161,7 @@ func (l *Log) finishLoad(st loadState) error {
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart((*l.segs.Load())[0].base)
 	start := max(l.start.Load(), l.saved.LogStart.offsetIn(&l.epochs, end))
-	if n := st.noted; n.boot == l.dir.startNotes.boot {
+	if n := st.noted; n.survivesReboot || n.boot == l.dir.startNotes.boot {
 		start = max(start, boundary{n.start, n.epoch}.offsetIn(&l.epochs, end))
 	}
 	l.start.Store(start)

@@ -53,7 +53,7 @@ func (l *Log) snapshotActive() error {
 }
 
 // snapshotTail makes the log durable up to its present end, and writes a snapshot there. Its fsyncs run without
-// housekeepingMu, so that neither a truncation nor an append with flush.messages waits for them.
+// housekeepingMu, so that neither a truncation nor a flush waits for them.
 func (l *Log) snapshotTail() error {
 	if l.Full() != nil || !l.snapshotting.CompareAndSwap(false, true) {
 		return nil
@@ -96,6 +96,7 @@ func (l *Log) snapshotTail() error {
 	s.snapshotPos = size
 	l.mu.Unlock()
 	l.recoveryPoint.Store(max(l.recoveryPoint.Load(), end))
+	l.noteFlushed(position{s, size, end})
 	l.innerSnapshots = append(l.innerSnapshots, end)
 	return l.pruneSnapshots()
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// A log start that lies within the log's files is noted in a file of the log directory, with one write and no fsync. So the log start
-// survives the end of the process, as an appended batch does, and no request waits for the disk. After the machine has restarted, a
-// note hides none of a log's records. Kafka Streams deletes its input once it has committed its output, and a note that reached the
-// disk before that output would let a power cut take both.
+// A log start that lies within the log's files is noted in a file of the log directory, with one write. So the log start survives the
+// end of the process, as an appended batch does. Log.SyncStart makes the notes durable before a purge is acknowledged.
+//
+// With write.caching, nobody waits for that, and a note hides none of a log's records after the machine has restarted. Kafka Streams
+// deletes its input once it has committed its output, and a note that reached the disk before that output would let a power cut take both.
 //
 // A note has the leader epoch of the last deleted record, which serves two purposes:
 //   - After a crash, a note counts only if the log has that record in that epoch. So an outdated note hides no other records.
@@ -25,9 +26,10 @@ const (
 	startNotesFile = "gregor.log-starts"
 	// The file is an array of slots, which are overwritten in place and lie within one sector each. A slot has the topic id, the
 	// partition (int32), the leader epoch (int32), the log start (int64), a hash of the boot id (uint32) and a CRC-32C of these.
-	// Zeros follow.
-	startSlotSize   = 64
-	startNoteLength = 36
+	// The next byte is 1 if the note also counts after a reboot. Zeros follow.
+	startSlotSize    = 64
+	startNoteLength  = 36
+	survivesRebootAt = startNoteLength + 4
 )
 
 // noteKey names a log in the file.
@@ -39,9 +41,10 @@ type noteKey struct {
 // startNote says that the records below start were deleted, the last of them in epoch. A start of 0 says nothing.
 type startNote struct {
 	noteKey
-	epoch int32
-	start int64
-	boot  uint32
+	epoch          int32
+	start          int64
+	boot           uint32
+	survivesReboot bool
 }
 
 // machineBoot is a hash of Linux's id for this boot of the machine. Other systems get the same value after each boot.
@@ -58,6 +61,9 @@ func (n startNote) encode() []byte {
 	binary.BigEndian.PutUint64(slot[24:], uint64(n.start))
 	binary.BigEndian.PutUint32(slot[32:], n.boot)
 	binary.BigEndian.PutUint32(slot[startNoteLength:], crc32.Checksum(slot[:startNoteLength], castagnoli))
+	if n.survivesReboot {
+		slot[survivesRebootAt] = 1
+	}
 	return slot
 }
 
@@ -69,7 +75,7 @@ func parseStartNotes(data []byte) []startNote {
 		start := int64(binary.BigEndian.Uint64(slot[24:]))
 		if start > 0 && binary.BigEndian.Uint32(slot[startNoteLength:]) == crc32.Checksum(slot[:startNoteLength], castagnoli) {
 			key := noteKey{TopicID(slot[:16]), int32(binary.BigEndian.Uint32(slot[16:]))}
-			notes[i] = startNote{key, int32(binary.BigEndian.Uint32(slot[20:])), start, binary.BigEndian.Uint32(slot[32:])}
+			notes[i] = startNote{key, int32(binary.BigEndian.Uint32(slot[20:])), start, binary.BigEndian.Uint32(slot[32:]), slot[survivesRebootAt] == 1}
 		}
 	}
 	return notes

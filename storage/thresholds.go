@@ -12,10 +12,15 @@ type thresholds struct {
 	// A producer snapshot is due after every snapshotBytes of a segment. A log whose tail after its last snapshot is shorter than
 	// leastTailBytes gets none, because reading that tail once costs less than the fsyncs.
 	snapshotBytes, leastTailBytes int64
+	// A file of the journal is full at journalFileBytes.
+	journalFileBytes int64
 }
 
 func defaultThresholds() thresholds {
-	return thresholds{keptEntries: 64, spillEntries: 512, blockEntries: 128, snapshotBytes: 64 << 20, leastTailBytes: 4 << 20}
+	return thresholds{
+		keptEntries: 64, spillEntries: 512, blockEntries: 128, snapshotBytes: 64 << 20, leastTailBytes: 4 << 20,
+		journalFileBytes: 16 << 20,
+	}
 }
 
 // passesMultiple says whether a growing size has reached another multiple of step. Work that is due then, and fails on a full disk, is

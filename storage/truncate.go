@@ -358,7 +358,7 @@ func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 	if s.h.usersBeyond(pos) == 1 && !isShared {
 		err := s.h.file.Truncate(pos)
 		if err == nil {
-			err = s.h.file.Sync()
+			err = s.h.sync()
 		}
 		s.size.Store(pos) // before a reader that waits for the lock gets the file
 		s.mu.Unlock()

@@ -46,8 +46,6 @@ type AppendOptions struct {
 	// sequence 0. Without StrictSequence, any sequence is accepted from such producers (KIP-360). It also rejects a jump in the
 	// sequence of a producer whose last batches may have been compacted away.
 	StrictSequence bool
-	// CallerSyncs leaves the fsync of flush.messages to the caller; see Log.AwaitsSync.
-	CallerSyncs bool
 	// Inspector, if set, sees the records of a client's batch that has passed the other checks of its contents.
 	Inspector Inspector
 

@@ -2,13 +2,11 @@ package handler
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/background"
-	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -17,7 +15,7 @@ import (
 func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	opts := replication.AppendOptions{
 		Acks: c.req.Acks, Version: c.req.Version, Origin: storage.Client, Now: now,
-		AllowInternal: r.Header.ClientID == adminClientID, SyncInBackground: c.syncsDuringWait(r),
+		AllowInternal: r.Header.ClientID == adminClientID,
 	}
 	defer c.wakeups.Flush()
 	cost, size := c.measure(b)
@@ -25,8 +23,6 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 	if size < background.BulkBytes && len(c.plan) > 1 {
 		opts.Wakeups = &c.wakeups
 	}
-	// The appends that wait for an fsync are collected, and run at the same time.
-	var syncing []*partitionPlan
 	checked := 0
 	for i := range c.plan {
 		if i == checked {
@@ -42,20 +38,24 @@ func (c *produceCall) appendAll(b *Broker, r *Request, now time.Time) {
 			r.countWrite(w)
 			continue
 		}
-		// The batches of a partition that is named twice must stay in order.
-		if len(syncing) == overlap.Most || slices.ContainsFunc(syncing, func(o *partitionPlan) bool { return o.p == w.p }) {
-			c.appendTogether(b, r, syncing, opts)
-			syncing = syncing[:0]
-		}
-		if w.err == nil && w.p.AppendSyncs(w.rec.Records) {
-			syncing = append(syncing, w)
-			continue
-		}
-		w.write(nil)
+		w.write()
 		c.afterAppend(b, r, w, opts)
 	}
-	if len(syncing) > 0 {
-		c.appendTogether(b, r, syncing, opts)
+	c.wakeups.Flush()
+	c.awaitSyncs(b, r)
+}
+
+// awaitSyncs waits for the syncs of flush.messages where no wait for the high watermark includes them. They have all begun by now.
+func (c *produceCall) awaitSyncs(b *Broker, r *Request) {
+	for i := range c.plan {
+		w := &c.plan[i]
+		if w.step != stepRespond || w.err != nil {
+			continue
+		}
+		if waited, err := w.appended.AwaitSync(); waited {
+			w.err = err
+			c.route(b, r, w) // the leader may have been cut off meanwhile
+		}
 	}
 }
 
@@ -93,22 +93,6 @@ func (c *produceCall) measure(b *Broker) (cost, size int) {
 	return cost, size
 }
 
-// appendTogether writes to different partitions at the same time, so that their fsyncs overlap.
-func (c *produceCall) appendTogether(b *Broker, r *Request, all []*partitionPlan, opts replication.AppendOptions) {
-	c.wakeups.Flush()
-	group := replication.NewAppendGroup(len(all))
-	if opts.SyncInBackground {
-		for _, w := range all {
-			w.write(group)
-		}
-	} else {
-		overlap.Each(all, func(w *partitionPlan) { w.write(group) })
-	}
-	for _, w := range all {
-		c.afterAppend(b, r, w, opts)
-	}
-}
-
 // check looks up this broker's replica and validates the records, or sets the partition's error.
 // It runs on the request's goroutine, whose CPU time counts for the client's quota.
 func (c *produceCall) check(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
@@ -127,14 +111,13 @@ func (c *produceCall) check(b *Broker, r *Request, w *partitionPlan, opts replic
 	w.checked, w.err = w.p.Check(w.rec.Records, opts)
 }
 
-// write appends the records to this broker's log, unless the partition has an error. It changes
-// nothing that belongs to other partitions of the request. group is nil for an append that runs alone.
-func (w *partitionPlan) write(group *replication.AppendGroup) {
+// write appends the records to this broker's log, unless the partition has an error.
+func (w *partitionPlan) write() {
 	defer func() { w.checked = replication.Checked{} }()
 	if w.err != nil {
 		return
 	}
-	res, err := group.Append(w.p, &w.checked)
+	res, err := w.p.AppendChecked(&w.checked)
 	if w.overtakes && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
 		err = errOvertakes
 	}
@@ -179,7 +162,7 @@ func (c *produceCall) appendAgain(b *Broker, r *Request, w *partitionPlan, opts 
 func (c *produceCall) checkAndWrite(b *Broker, r *Request, w *partitionPlan, opts replication.AppendOptions) {
 	c.check(b, r, w, opts)
 	c.job.End() // An inspection may have taken a turn, which must not wait for the disk.
-	w.write(nil)
+	w.write()
 }
 
 // route chooses the step that follows the outcome of an append.

@@ -116,10 +116,10 @@ func (f *memFile) Sync() error {
 	if err := f.check("sync"); err != nil {
 		return err
 	}
-	if len(f.n.ops) > 0 {
-		f.n.synced = f.n.durableAfterSync()
-		f.n.ops = nil
+	for _, op := range f.n.ops {
+		f.n.synced = op.apply(f.n.synced)
 	}
+	f.n.ops = nil
 	return nil
 }
 

@@ -20,9 +20,9 @@ func openFile(name string, flag int) (*os.File, error) {
 }
 
 // syncFile uses fdatasync: it writes the size with the data and leaves only times behind.
-func syncFile(fd uintptr) error {
+func syncFile(f *osFile) error {
 	for {
-		err := unix.Fdatasync(int(fd))
+		err := unix.Fdatasync(int(f.fd))
 		if err != unix.EINTR {
 			return err
 		}

@@ -5,13 +5,12 @@ package vfs
 import (
 	"os"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
 func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, filemode.File) }
 
-func syncFile(fd uintptr) error { return unix.Fsync(int(fd)) }
+// syncFile leaves the system call to Go, which also flushes the drive's cache on macOS (F_FULLFSYNC).
+func syncFile(f *osFile) error { return f.File.Sync() }
 
 func preallocate(f *osFile, size int64) error { return extend(f, size) }

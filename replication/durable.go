@@ -1,0 +1,100 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/storage"
+)
+
+// The high watermark never passes what the leader has on its disk, unless the topic has write.caching. Producers with acks=all, offset
+// commits, transactions and consumers all wait for the high watermark, so none of them relies on a record that a power cut could take.
+// The followers do not sync: after a power cut of all replicas, the election compares the logs and finds the leader's.
+//
+// flush.messages adds syncs on every replica, for which every append waits, whatever its acks.
+
+// syncRetryPause follows a sync that found no space or no file descriptor.
+const syncRetryPause = 100 * time.Millisecond
+
+// committableEnd is how far the leader's own log lets the high watermark move. It requests a sync of the rest. The caller holds role and mu.
+func (l *leadership) committableEnd() int64 {
+	log := l.log.Load()
+	if !log.CommitsOnlyDurable(l.logEnd) {
+		return l.logEnd
+	}
+	durable := log.Durable()
+	if durable < l.logEnd && !l.syncing {
+		l.syncing = true
+		log.RequestSync((*leaderSync)(l.Partition))
+		l.wakeups.startSyncs(log)
+	}
+	return min(durable, l.logEnd)
+}
+
+// leaderSync is a Partition as a storage.SyncListener. The sync may outlast the leadership that has requested it.
+type leaderSync Partition
+
+// Synced does not wait for role, because a change of roles may itself wait for the disk.
+func (s *leaderSync) Synced(log *storage.Log, err error) {
+	p := (*Partition)(s)
+	switch {
+	case err != nil && log == p.log.Load(): // otherwise the log has moved to another directory
+		p.failUnsynced(log, err)
+		time.AfterFunc(syncRetryPause, p.lockAndEndSync)
+	case p.role.TryRLock():
+		defer p.role.RUnlock()
+		p.endSync()
+	default:
+		go p.lockAndEndSync()
+	}
+}
+
+// failUnsynced ends the waits for records whose sync has failed. The records stay in the log, and a retry finds them there.
+func (p *Partition) failUnsynced(log *storage.Log, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.leadership.Load(); l != nil {
+		l.acks.failBetween(log.Durable(), p.logEnd, err)
+	}
+}
+
+func (p *Partition) lockAndEndSync() {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	p.endSync()
+}
+
+// endSync moves the high watermark, and requests the next sync if more records have come. The caller holds role.
+func (p *Partition) endSync() {
+	l, err := p.leads()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.syncing = false; err == nil && !p.log.Load().Closed() {
+		l.advance()
+	}
+}
+
+// AwaitSync waits for the sync that flush.messages requires before records are acknowledged. A wait for the high watermark includes it.
+func (a Appended) AwaitSync() (waited bool, err error) {
+	log := a.p.log.Load()
+	if !log.AwaitsSync(a.end) {
+		return false, nil
+	}
+	return true, log.BeginSync().Wait()
+}
+
+// syncCopies waits for the syncs that flush.messages requires of a follower, for all partitions of a response together. If one fails,
+// Partition.position does not confirm its records.
+func syncCopies(partitions []*Partition) {
+	waits := make([]*storage.SyncWait, len(partitions))
+	for i, p := range partitions {
+		waits[i] = p.log.Load().BeginSync()
+	}
+	for _, w := range waits {
+		_ = w.Wait()
+	}
+}
+
+func (p *Partition) awaitsSync() bool {
+	log := p.log.Load()
+	return log != nil && log.AwaitsSync(log.LogEndOffset())
+}

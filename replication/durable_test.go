@@ -1,0 +1,207 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// slowSyncs is a leader of partitions whose syncs wait for release.
+type slowSyncs struct {
+	parts   []*Partition
+	release chan struct{}
+	// fetch is follower 2's session, and woken is closed when its long poll ends.
+	fetch *Watcher
+	woken chan struct{}
+}
+
+func newSlowSyncs(t *testing.T, partitions int32, syncErr error, configure func(*storage.LogConfig)) *slowSyncs {
+	fs := vfs.NewFaulty(vfs.NewMem(), nil)
+	logs := disk{fs: fs, dirs: []string{"/d"}}.open(t)
+	t.Cleanup(func() {
+		if err := logs.Close(context.Background()); err != nil && syncErr == nil {
+			t.Error(err)
+		}
+	})
+	cfg := storage.DefaultLogConfig()
+	configure(&cfg)
+	s := &slowSyncs{release: make(chan struct{}), fetch: NewWatcher(), woken: make(chan struct{})}
+	env := ledBy1(t, 1).env
+	for i := range partitions {
+		log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t", Partition: i}, storage.TopicID{1}, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := newPartition(env, "t", storage.TopicID{1}, i, false, log, nil)
+		mustAssign(t, p, 1, 1, 1, 2)
+		s.fetch.Watch(p, BoundLogEnd, nil)
+		s.parts = append(s.parts, p)
+	}
+	fs.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, ".log") && !strings.Contains(op.Name, "journal") {
+			return nil
+		}
+		return &vfs.Fault{Until: s.release, Err: syncErr}
+	})
+	s.fetch.TakeReady(nil)
+	go func() {
+		if s.fetch.Wait(t.Context(), 1, nil) {
+			close(s.woken)
+		}
+	}()
+	return s
+}
+
+func defaults(*storage.LogConfig) {}
+
+func writeCaching(cfg *storage.LogConfig) { cfg.WriteCaching = true }
+
+func flushEachMessage(cfg *storage.LogConfig) { cfg.WriteCaching, cfg.FlushMessages = true, 1 }
+
+// cachingConfig is for tests that expect the high watermark to move within an append or a fetch.
+func cachingConfig() storage.LogConfig {
+	cfg := storage.DefaultLogConfig()
+	writeCaching(&cfg)
+	return cfg
+}
+
+// confirm lets follower 2 fetch a partition's only record, and confirm it.
+func confirm(t *testing.T, p *Partition) {
+	t.Helper()
+	for offset := range int64(2) {
+		o := from(offset)
+		o.ReplicaID = 2
+		res, err := p.Read(o)
+		if err != nil || (res.Slice.Len > 0) != (offset == 0) {
+			t.Errorf("the follower read %d bytes at %d: %v", res.Slice.Len, offset, err)
+		}
+		res.Slice.Release()
+	}
+}
+
+func (s *slowSyncs) followerIsWoken() bool {
+	synctest.Wait()
+	select {
+	case <-s.woken:
+		return true
+	default:
+		return false
+	}
+}
+
+// The followers copy during the leader's sync, and their confirmation commits nothing unless that sync succeeds.
+func TestHighWatermarkWaitsForTheLeadersDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		configure            func(*storage.LogConfig)
+		syncErr              error
+		acks1Waits, acksWait bool
+	}{
+		"defaults":                   {defaults, nil, false, true},
+		"defaults, disk error":       {defaults, errors.New("disk error"), false, true},
+		"write.caching":              {writeCaching, nil, false, false},
+		"flush.messages":             {flushEachMessage, nil, true, true},
+		"flush.messages, disk error": {flushEachMessage, errors.New("disk error"), true, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSlowSyncs(t, 1, c.syncErr, c.configure)
+			p, appended := s.parts[0], make(chan error, 1)
+			go func() {
+				_, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: 1, Version: 13})
+				appended <- err
+			}()
+			if !s.followerIsWoken() {
+				t.Errorf("%s: the follower waits for the leader's sync", name)
+			}
+			var all ProduceWait
+			all.Add(p, 1)
+			confirm(t, p)
+			synctest.Wait()
+			if got, _ := consume(t, p, from(0)); len(got) == 0 != c.acksWait || all.Decided() == c.acksWait || len(appended) == 0 != c.acks1Waits {
+				t.Errorf("%s, during the sync: consumed %v, acks=all decided: %t, %d appends returned", name, got, all.Decided(), len(appended))
+			}
+			close(s.release)
+			synctest.Wait()
+			fails := c.syncErr != nil
+			if err := <-appended; err != nil != (fails && c.acks1Waits) || !all.Decided() || all.Err(0) != nil != fails || p.highWatermark() == 0 != fails {
+				t.Errorf("%s, after the sync: acks=1 has %v, acks=all has %v, high watermark %d", name, err, all.Err(0), p.highWatermark())
+			}
+		})
+	}
+}
+
+// A follower has not synced what it knows to be committed, and the former leader's disk may never return.
+func TestNewLeaderSyncsTheTailThatItInherits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 1, nil, defaults)
+		p := s.parts[0]
+		close(s.release)
+		mustAssign(t, p, 2, 2, 1, 2)
+		if err := p.take(2, 0, &Fetched{Records: leadersBatch(t, 0, 2), HighWatermark: 2}); err != nil {
+			t.Fatal(err)
+		}
+		if synctest.Wait(); p.log.Load().Durable() != 0 {
+			t.Error("the follower has synced")
+		}
+		mustAssign(t, p, 1, 3, 1)
+		if synctest.Wait(); p.log.Load().Durable() != 2 {
+			t.Error("the new leader has not synced")
+		}
+	})
+}
+
+func TestPartitionsOfARequestStartTheirSyncsTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 3, nil, defaults)
+		close(s.release)
+		var wakeups Wakeups
+		for _, p := range s.parts {
+			if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13, Wakeups: &wakeups}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, want := range []int64{0, 1} {
+			synctest.Wait()
+			for _, p := range s.parts {
+				if got := p.log.Load().Durable(); got != want {
+					t.Errorf("partition %d is durable up to %d, want %d", p.index, got, want)
+				}
+			}
+			wakeups.Flush()
+		}
+	})
+}
+
+// A partition may change to another fetcher while the former one still appends. The position of a fetch confirms all records below it.
+func TestFollowerReportsNoPositionDuringItsSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 1, nil, flushEachMessage)
+		p, epoch := s.parts[0], s.parts[0].LeaderEpoch()+1
+		if _, err := p.assign(assignment{leader: 2, leaderEpoch: epoch, partitionEpoch: 100, replicas: []int32{1, 2}, isr: []int32{1, 2}}); err != nil {
+			t.Fatal(err)
+		}
+		batch := protocol.AppendBatch(nil, protocol.BatchParams{LeaderEpoch: epoch, BaseTimestamp: 1}, []protocol.Record{{Value: []byte("v")}})
+		taken := make(chan error)
+		go func() {
+			err := p.take(epoch, 0, &Fetched{Records: batch})
+			syncCopies([]*Partition{p})
+			taken <- err
+		}()
+		synctest.Wait()
+		if at, err := p.position(epoch); err == nil && at.Offset > 0 {
+			t.Errorf("offset %d is confirmed before its sync", at.Offset)
+		}
+		close(s.release)
+		if err := <-taken; err != nil {
+			t.Fatal(err)
+		}
+		if at, err := p.position(epoch); err != nil || at.Offset != 1 {
+			t.Errorf("after the sync: %+v, %v", at, err)
+		}
+	})
+}

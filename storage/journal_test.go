@@ -1,0 +1,530 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+// journalRig has several logs in one directory, and knows what their syncs have promised.
+type journalRig struct {
+	t      *testing.T
+	mem    *vfs.Mem
+	faulty *vfs.Faulty
+	m      *Manager
+	logs   []*Log
+	// written has the values of each log's records, one in each batch, and durable how many of them a sync has confirmed.
+	written [][]string
+	durable []int
+	epoch   int32
+	values  int
+}
+
+func journalPartition(i int) TopicPartition { return TopicPartition{Topic: "t", Partition: int32(i)} }
+
+func openJournaled(fs vfs.FS, fileBytes int64, dirs ...string) (*Manager, error) {
+	limits := defaultThresholds()
+	limits.journalFileBytes = fileBytes
+	return Open(Options{FS: fs, Dirs: append([]string{"data"}, dirs...), NodeID: 1, thresholds: limits})
+}
+
+// newJournalRig returns flushed logs, whose next short tails use the journal.
+func newJournalRig(t *testing.T, logs int, fileBytes int64, moreDirs ...string) *journalRig {
+	t.Helper()
+	r := &journalRig{t: t, mem: vfs.NewMem(), logs: make([]*Log, logs), written: make([][]string, logs), durable: make([]int, logs)}
+	r.faulty = vfs.NewFaulty(r.mem, nil)
+	var err error
+	r.m, err = openJournaled(r.faulty, fileBytes, moreDirs...)
+	must(t, err)
+	for i := range logs {
+		r.create(i)
+		must(t, r.logs[i].Flush())
+	}
+	return r
+}
+
+func (r *journalRig) create(i int) {
+	cfg := DefaultLogConfig()
+	cfg.SegmentBytes = 256 << 10
+	var err error
+	r.logs[i], err = r.m.CreateLogIn("data", journalPartition(i), TopicID{7}, cfg)
+	must(r.t, err)
+}
+
+func (r *journalRig) append(i, padding int) {
+	r.values++
+	value := fmt.Sprintf("value %d.%s", r.values, strings.Repeat("x", padding))
+	r.written[i] = append(r.written[i], value)
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: []byte(value)}})
+	_, err := r.logs[i].AppendAsLeader(batch, AppendOptions{LeaderEpoch: r.epoch, Version: 9})
+	must(r.t, err)
+}
+
+// trySync syncs some logs in one round.
+func (r *journalRig) trySync(logs ...int) (err error) {
+	var waits []*SyncWait
+	for _, i := range logs {
+		waits = append(waits, r.logs[i].BeginSync())
+	}
+	var confirmed []int
+	for n, w := range waits {
+		if failure := w.Wait(); failure != nil {
+			err = failure
+		} else {
+			confirmed = append(confirmed, logs[n])
+		}
+	}
+	r.m.awaitSyncs()
+	for _, i := range confirmed {
+		if r.durable[i] = len(r.written[i]); r.logs[i].Durable() != int64(r.durable[i]) {
+			r.t.Errorf("log %d is durable up to %d after a sync of %d records", i, r.logs[i].Durable(), r.durable[i])
+		}
+	}
+	return err
+}
+
+func (r *journalRig) appendAndSync(logs ...int) {
+	r.t.Helper()
+	for _, i := range logs {
+		r.append(i, 0)
+	}
+	must(r.t, r.trySync(logs...))
+}
+
+func (r *journalRig) truncate(i, to int) {
+	r.durable[i] = min(r.durable[i], to)
+	must(r.t, r.logs[i].TruncateTo(int64(to)))
+	r.m.awaitSyncs()
+	r.written[i] = r.written[i][:to]
+	r.epoch++
+}
+
+func (r *journalRig) recreate(i int) {
+	r.durable[i] = 0
+	must(r.t, r.m.DeleteLog(journalPartition(i)))
+	r.m.takingOut.Wait()
+	must(r.t, r.mem.SyncDir("data")) // or a power cut could bring the deleted log back
+	r.create(i)
+	r.m.awaitSyncs()
+	r.written[i] = nil
+}
+
+func storedValues(l *Log) (values []string, err error) {
+	if l == nil {
+		return nil, nil
+	}
+	batches, err := readAll(l, 1<<20)
+	for _, b := range batches {
+		values = append(values, string(b[bytes.Index(b, []byte("value ")):len(b)-1]))
+	}
+	return values, err
+}
+
+// checkDisk starts on a disk, and requires a prefix of each log that has all confirmed records.
+func (r *journalRig) checkDisk(disk *vfs.Mem) error {
+	m, err := openJournaled(disk, 1<<20, r.m.DirPaths()[1:]...)
+	if err != nil {
+		return err
+	}
+	defer m.unlock()
+	for i, written := range r.written {
+		got, err := storedValues(m.Log(journalPartition(i)))
+		if err != nil {
+			return err
+		}
+		if len(got) < r.durable[i] || len(got) > len(written) || !slices.Equal(got, written[:len(got)]) {
+			return fmt.Errorf("log %d has %.12q; %d of %.12q were confirmed", i, got, r.durable[i], written)
+		}
+	}
+	return nil
+}
+
+func (r *journalRig) checkPowerCuts() {
+	r.t.Helper()
+	for seed := range uint64(20) {
+		must(r.t, r.checkDisk(r.mem.CrashClone(seed)))
+	}
+}
+
+// countSyncs returns the fsyncs of files during work, by the last element of their names.
+func (r *journalRig) countSyncs(work func()) map[string]int {
+	counts := map[string]int{}
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir {
+			counts[op.Name[strings.LastIndexByte(op.Name, '/')+1:]]++
+		}
+		return nil
+	})
+	work()
+	r.faulty.SetRule(nil)
+	return counts
+}
+
+func (r *journalRig) failJournal(kind vfs.OpKind, fault vfs.Fault) {
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == kind && strings.Contains(op.Name, "gregor.journal") {
+			return &fault
+		}
+		return nil
+	})
+}
+
+func journalBytes(disk vfs.FS) (all []byte) {
+	for _, name := range journalPaths("data") {
+		data, _ := readFile(disk, name, mostJournalFileBytes) // a missing file has no bytes
+		all = append(all, data...)
+	}
+	return all
+}
+
+// awaitSyncs returns when no round and no release is running.
+func (m *Manager) awaitSyncs() {
+	for _, d := range m.dirs {
+		d.journal.writing.Lock()
+		d.journal.releases.Wait()
+		d.journal.writing.Unlock()
+	}
+}
+
+// The power is cut before every operation on the journal and before every fsync, and a second time during the start that follows.
+func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
+	for seed := range seedCount(8) {
+		rng, r := rand.New(rand.NewPCG(seed, 3)), newJournalRig(t, 3, 4*journalPage)
+		cuts := 0
+		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind != vfs.OpSync && op.Kind != vfs.OpSyncDir && !strings.Contains(op.Name, "gregor.journal") {
+				return nil
+			}
+			cuts++
+			if err := r.checkDisk(cutDuringStart(r.mem.CrashClone(seed<<32+uint64(cuts)), cuts%3*cuts%97)); err != nil {
+				t.Errorf("seed %d, cut %d, before %+v: %v", seed, cuts, op, err)
+			}
+			return nil
+		})
+		for range 40 {
+			switch i, kind := rng.IntN(3), rng.IntN(20); {
+			case t.Failed():
+				return
+			case kind < 2 && len(r.written[i]) > 0:
+				r.truncate(i, max(len(r.written[i])-1-rng.IntN(3), 0))
+			case kind == 2:
+				r.recreate(i)
+			case kind == 3:
+				r.m.dirs[0].journal.erase()
+			case kind == 4:
+				r.append(i, longestJournaledTail)
+			case kind < 8:
+				r.append(i, rng.IntN(2*journalPage))
+			default:
+				r.appendAndSync(rng.Perm(3)[i:]...)
+			}
+		}
+		if r.m.dirs[0].journal.generation < 2 {
+			t.Errorf("seed %d has used no file of the journal twice", seed)
+		}
+	}
+}
+
+// cutDuringStart returns what a power cut before an operation of the start leaves. With 0, or beyond the start, the disk is unchanged.
+func cutDuringStart(disk *vfs.Mem, operation int) *vfs.Mem {
+	if operation == 0 {
+		return disk
+	}
+	used, left := disk.KillClone(), disk
+	m, err := openJournaled(vfs.NewFaulty(used, func(op vfs.Op) *vfs.Fault {
+		if op.Index == operation {
+			left = used.CrashClone(uint64(operation))
+		}
+		return nil
+	}), 1<<20)
+	if err == nil { // otherwise the caller's start fails too
+		m.unlock()
+	}
+	return left
+}
+
+func TestShortTailsShareOneFsync(t *testing.T) {
+	r := newJournalRig(t, 3, 1<<20)
+	r.appendAndSync(0)
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(0, 1, 2) })); got != "map[gregor.journal.0:1]" {
+		t.Errorf("three short tails: %s", got)
+	}
+	r.append(1, longestJournaledTail)
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[00000000000000000000.log:1]" {
+		t.Errorf("a long tail: %s", got)
+	}
+	if got := r.countSyncs(func() { must(t, r.trySync(0, 1, 2)) }); len(got) > 0 {
+		t.Errorf("no tail: %v", got)
+	}
+	r.appendAndSync(1)
+	r.checkPowerCuts()
+}
+
+func TestCleanShutdownRemovesTheJournal(t *testing.T) {
+	r := newJournalRig(t, 2, 1<<20)
+	r.appendAndSync(0, 1)
+	must(t, r.m.Close(t.Context()))
+	checkpoint, err := readFile(r.mem, "data/"+recoveryPointFile, smallFileLimit)
+	must(t, err)
+	if len(journalBytes(r.mem.CrashClone(1))) > 0 || bytes.Contains(checkpoint, []byte(journalMark.Topic)) {
+		t.Errorf("the journal is left, or its mark in %q", checkpoint)
+	}
+
+	r.m, err = openJournaled(r.faulty, 1<<20)
+	must(t, err)
+	r.logs = r.m.Logs()
+	r.appendAndSync(0)
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.0:1]" {
+		t.Errorf("the first tail after a clean start: %s", got)
+	}
+	r.checkPowerCuts()
+}
+
+// A follower never syncs, and its first sync as a leader must not take a flush.
+func TestFollowersLogIsReadyForTheJournalAfterAWhile(t *testing.T) {
+	r := newJournalRig(t, 2, 1<<20)
+	r.appendAndSync(0)
+	r.recreate(1)
+	r.append(1, 0)
+	r.m.Tick(time.Now().Add(2 * time.Minute))
+	r.appendAndSync(0)
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.1:1]" {
+		t.Errorf("the first sync: %s", got)
+	}
+	r.checkPowerCuts()
+}
+
+// The records of the journal may be only in the page cache after a kill, and the start removes the journal.
+func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
+	r := newJournalRig(t, 2, 1<<20)
+	r.appendAndSync(0, 1)
+	r.m.unlock()
+	var err error
+	r.m, err = openJournaled(r.faulty, 1<<20)
+	must(t, err)
+	if len(journalBytes(r.mem)) > 0 {
+		t.Error("the start has left the journal")
+	}
+	r.checkPowerCuts()
+}
+
+func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
+	for rounds := range 12 { // the files are in each state when the load ends
+		r := newJournalRig(t, 2, 4*journalPage)
+		for range rounds + 1 {
+			r.appendAndSync(0, 1)
+		}
+		if !bytes.Contains(journalBytes(r.mem), []byte("value ")) {
+			t.Fatal("the journal has no record")
+		}
+		for period := range 3 {
+			r.m.Tick(time.Now().Add(time.Duration(period+1) * (journalEraseInterval + time.Second)))
+		}
+		if left := bytes.Trim(journalBytes(r.mem.CrashClone(1)), "\x00"); len(left) > 0 {
+			t.Errorf("after %d rounds, the journal keeps %.40q", rounds+1, left)
+		}
+		if got := r.countSyncs(r.m.dirs[0].journal.erase); len(got) > 0 {
+			t.Errorf("an idle journal syncs %v", got)
+		}
+		r.checkPowerCuts()
+	}
+}
+
+// withoutRecords returns the disk after a power cut that has taken all records from the first segment of log 0.
+func (r *journalRig) withoutRecords() *vfs.Mem {
+	disk := r.mem.KillClone()
+	must(r.t, writeFileAtomic(disk, "data/t-0/"+fileName(0, logSuffix), nil))
+	return disk
+}
+
+func recoveredValues(t *testing.T, disk *vfs.Mem) []string {
+	t.Helper()
+	m, err := openJournaled(disk, 1<<20)
+	must(t, err)
+	defer m.unlock()
+	values, err := storedValues(m.Log(journalPartition(0)))
+	must(t, err)
+	if len(journalBytes(disk)) > 0 {
+		t.Error("the start has left the journal")
+	}
+	return values
+}
+
+func TestJournalIsNotReplayedAfterAnotherProgramHasRun(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	r.appendAndSync(0)
+	for name, c := range map[string]struct {
+		change  func(disk *vfs.Mem) error
+		records int
+	}{
+		"no other program":           {func(*vfs.Mem) error { return nil }, 1},
+		"the checkpoint was removed": {func(disk *vfs.Mem) error { return disk.Remove("data/" + recoveryPointFile) }, 1},
+		"another program has written the checkpoint": {func(disk *vfs.Mem) error {
+			return writeFileAtomic(disk, "data/"+recoveryPointFile, []byte("0\n1\nt 0 0\n"))
+		}, 0},
+		"another program was shut down": {func(disk *vfs.Mem) error {
+			return writeFileAtomic(disk, "data/"+cleanShutdownFile, formatCleanShutdown(cleanShutdown{BrokerEpoch: 1}))
+		}, 0},
+	} {
+		disk := r.withoutRecords()
+		must(t, c.change(disk))
+		if got := recoveredValues(t, disk); len(got) != c.records {
+			t.Errorf("%s: the log has %q", name, got)
+		}
+	}
+}
+
+func TestDamagedJournalLeavesAPrefixOfEachLog(t *testing.T) {
+	r := newJournalRig(t, 2, 1<<20)
+	for _, i := range []int{0, 1, 0, 0} { // one round in each page after the first
+		r.appendAndSync(i)
+	}
+	for page, records := range []int{0, 0, 3, 1, 2} {
+		disk := r.withoutRecords()
+		f, err := disk.Open(journalPaths("data")[0])
+		must(t, err)
+		must(t, errors.Join(writeFull(f, []byte("rot"), int64(page)*journalPage+20), f.Close()))
+		if damaged := parseJournalFile(journalBytes(disk)).damaged; damaged != (page < 4) { // the last round may have been torn
+			t.Errorf("page %d: damaged is %t", page, damaged)
+		}
+		if got := recoveredValues(t, disk); !slices.Equal(got, r.written[0][:records]) {
+			t.Errorf("page %d: the log has %q", page, got)
+		}
+	}
+}
+
+func TestFullDiskStopsOnlyTheJournal(t *testing.T) {
+	for _, kind := range []vfs.OpKind{vfs.OpCreate, vfs.OpWrite} {
+		r := newJournalRig(t, 2, 1<<20)
+		r.failJournal(kind, vfs.Fault{Err: syscall.ENOSPC})
+		r.appendAndSync(0, 1)
+		if err := r.logs[0].Err(); err != nil {
+			t.Errorf("%s: the directory has failed: %v", kind, err)
+		}
+		r.checkPowerCuts()
+	}
+}
+
+func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) {
+	r := newJournalRig(t, 1, 2*journalPage)
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, epochFile) {
+			return &vfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	})
+	r.logs[0].fs.Close() // so that the flush does not wait for a descriptor
+	for range 5 {
+		r.appendAndSync(0)
+		r.checkPowerCuts()
+	}
+	if j := r.m.dirs[0].journal; j.generation != 1 || j.other.end == 0 {
+		t.Errorf("the journal is in generation %d, and its other file ends at %d", j.generation, j.other.end)
+	}
+	r.faulty.SetRule(nil)
+	r.m.dirs[0].journal.erase()
+	r.appendAndSync(0)
+	if j := r.m.dirs[0].journal; j.generation != 2 {
+		t.Errorf("with descriptors, the journal is in generation %d", j.generation)
+	}
+	r.checkPowerCuts()
+}
+
+func TestFailedFsyncIsNeverFollowedByASuccess(t *testing.T) {
+	for name, padding := range map[string]int{"gregor.journal": 0, logSuffix: longestJournaledTail} {
+		r := newJournalRig(t, 2, 1<<20)
+		r.appendAndSync(0, 1)
+		failed := false
+		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind != vfs.OpSync || !strings.Contains(op.Name, name) || failed {
+				return nil
+			}
+			failed = true
+			return &vfs.Fault{Err: syscall.EIO, LosesWrites: true}
+		})
+		r.append(0, padding)
+		r.append(1, 0)
+		for _, i := range []int{0, 0, 1} {
+			if err := r.trySync(i); !errors.Is(err, kerr.KafkaStorageError) || r.logs[i].Durable() != 1 {
+				t.Errorf("%s: log %d is durable up to %d after %v", name, i, r.logs[i].Durable(), err)
+			}
+		}
+		r.checkPowerCuts()
+	}
+}
+
+func TestLogThatMovesBackGetsNoRecordsFromItsFormerStay(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20, "other")
+	move := func(to string) {
+		mv, err := r.m.BeginMove(r.logs[0], to)
+		must(t, err)
+		must(t, mv.Copy(t.Context()))
+		r.logs[0], err = mv.Switch()
+		must(t, err)
+		must(t, mv.Finish())
+	}
+	r.appendAndSync(0)
+	r.appendAndSync(0)
+	move("other")
+	r.truncate(0, 1)
+	move("data")
+	r.checkPowerCuts()
+}
+
+func TestPurgeSurvivesAPowerCutAfterSyncStart(t *testing.T) {
+	for _, caching := range []bool{false, true} {
+		r := newJournalRig(t, 1, 1<<20)
+		cfg := r.logs[0].Config()
+		cfg.WriteCaching = caching
+		r.logs[0].SetConfig(cfg)
+		r.appendAndSync(0)
+		r.appendAndSync(0)
+		r.logs[0].SetHighWatermark(2)
+		must(t, errors.Join(r.logs[0].SetLogStartOffset(1), r.logs[0].SyncStart()))
+		for seed := range uint64(20) {
+			disk := r.mem.CrashClone(seed)
+			reboot(disk)
+			if got := recoveredValues(t, disk); len(got) == 1 == caching {
+				t.Fatalf("with write.caching=%t, the log has %q", caching, got)
+			}
+		}
+	}
+}
+
+func FuzzJournal(f *testing.F) {
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: 3}, three())
+	entry := append(appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 2, int64(len(batch))), batch...)
+	f.Add(slices.Concat(entry, appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 4, 0), entry))
+	f.Fuzz(func(t *testing.T, entries []byte) {
+		header := journalHeader{generation: 1, salt: 2}
+		parseJournalFile(entries)
+		parseJournalFile(append(header.appendPage(nil), entries...))
+
+		round := append(make([]byte, journalRoundHeader), entries...)
+		sealRound(round, header.salt)
+		parsed := parseJournalFile(padToPage(append(header.appendPage(nil), round...)))
+		if parsed.journalHeader != header || parsed.damaged || len(parsed.rounds) != 1 || !bytes.Equal(parsed.rounds[0], entries) {
+			t.Fatalf("a sealed round became %+v", parsed)
+		}
+		all := journaledBatches{}
+		all.addRound(entries)
+		for _, batches := range all {
+			for i, b := range batches {
+				if !b.ValidCRC() || b.BaseOffset() < b.after || i > 0 && b.after <= batches[i-1].LastOffset() {
+					t.Fatalf("batch %d at %d follows %d", i, b.BaseOffset(), b.after)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,186 @@
+package storage
+
+import (
+	"sync"
+	"time"
+
+	"github.com/gregor-broker/gregor/internal/diskwatch"
+)
+
+const (
+	// A tail above longestJournaledTail is synced in its segment, and so is whatever exceeds journalBytesPerSecond. That bounds what is
+	// written twice.
+	longestJournaledTail  = 64 << 10
+	journalBytesPerSecond = 16 << 20
+	journalBurstBytes     = 2 << 20
+	// segmentSyncsAtOnce limits the threads of one log directory.
+	segmentSyncsAtOnce = 64
+	// A sync of more than bulkSyncBytes may be slow on a sound disk.
+	bulkSyncBytes = 8 << 20
+)
+
+// syncer runs the syncs of one log directory in rounds. A round copies the short tails of all waiting logs from the page cache to the
+// journal, with one write and one fsync, and has the other tails synced in their segments. Whatever is requested meanwhile makes the
+// next round, so there is no timer. An idle directory has no goroutine.
+type syncer struct {
+	dir      *logDir
+	journal  *journal
+	segments chan struct{} // has a token for each running sync of a segment
+	// runRounds is the method run, kept so that starting the goroutine allocates nothing.
+	runRounds func()
+
+	mu          sync.Mutex // innermost
+	running     bool
+	logs        []*Log
+	truncations []journalTruncation
+
+	// The other fields belong to run.
+	round    []*Log
+	copied   []copiedTail
+	credit   int64 // how many bytes the journal may take
+	creditAt time.Time
+}
+
+// syncRequests are the listeners of one log. A log is in one sync at a time.
+type syncRequests struct {
+	// waiting and busy are under syncer.mu. busy says that the log is queued or being synced.
+	waiting []SyncListener
+	busy    bool
+	// served are the listeners of the running sync, and belong to it.
+	served []SyncListener
+}
+
+type copiedTail struct {
+	log  *Log
+	tail unsyncedTail
+}
+
+type journalTruncation struct {
+	key    noteKey
+	offset int64
+	result chan error
+}
+
+func newSyncer(d *logDir, j *journal) *syncer {
+	s := &syncer{dir: d, journal: j, segments: make(chan struct{}, segmentSyncsAtOnce)}
+	s.runRounds = s.run
+	return s
+}
+
+func (s *syncer) request(l *Log, listener SyncListener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.syncs.waiting = append(l.syncs.waiting, listener)
+	if !l.syncs.busy {
+		l.syncs.busy = true
+		s.logs = append(s.logs, l)
+	}
+}
+
+func (s *syncer) start() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.running && len(s.logs)+len(s.truncations) > 0 {
+		s.running = true
+		go s.runRounds()
+	}
+}
+
+// truncate durably keeps a replay from appending a log's records from an offset on.
+func (s *syncer) truncate(key noteKey, offset int64) error {
+	if !s.journal.hasRecordsFrom(key, offset) {
+		return nil
+	}
+	t := journalTruncation{key, offset, make(chan error, 1)}
+	s.mu.Lock()
+	s.truncations = append(s.truncations, t)
+	s.mu.Unlock()
+	s.start()
+	return <-t.result
+}
+
+func (s *syncer) run() {
+	for {
+		s.mu.Lock()
+		clear(s.round)
+		s.round, s.logs = s.logs, s.round[:0]
+		truncations := s.truncations
+		s.truncations = nil
+		for _, l := range s.round {
+			l.syncs.served, l.syncs.waiting = l.syncs.waiting, l.syncs.served
+		}
+		running := len(s.round)+len(truncations) > 0
+		s.running = running
+		s.mu.Unlock()
+		if !running {
+			return
+		}
+		s.runRound(truncations)
+	}
+}
+
+func (s *syncer) runRound(truncations []journalTruncation) {
+	now := time.Now()
+	s.credit = min(journalBurstBytes, s.credit+min(now.Sub(s.creditAt), time.Second).Microseconds()*journalBytesPerSecond/1e6)
+	s.creditAt = now
+
+	writing := s.dir.watch.Begin(diskwatch.Request)
+	takesTails := s.journal.beginRound()
+	for _, l := range s.round {
+		if takesTails {
+			if tail, ok := s.journal.addTail(l, min(longestJournaledTail, s.credit)); ok {
+				s.credit -= journalEntryHeader + tail.bytes()
+				s.copied = append(s.copied, copiedTail{l, tail})
+				continue
+			}
+		}
+		go s.syncInSegment(l)
+	}
+	err := s.journal.endRound(truncations)
+	writing.End()
+
+	for _, t := range truncations {
+		t.result <- err
+	}
+	for _, c := range s.copied {
+		if err != nil {
+			go s.syncInSegment(c.log) // which fails too if the directory has failed
+			continue
+		}
+		c.log.noteSynced(c.tail)
+		s.finish(c.log, nil)
+	}
+	clear(s.copied)
+	s.copied = s.copied[:0]
+}
+
+func (s *syncer) syncInSegment(l *Log) {
+	s.segments <- struct{}{}
+	tail, err := l.unsyncedTail(), s.dir.err()
+	if err == nil && tail.to.end > l.Durable() {
+		kind := diskwatch.Request
+		if tail.bytes() > bulkSyncBytes {
+			kind = diskwatch.Bulk
+		}
+		syncing := s.dir.watch.Begin(kind)
+		err = l.syncInSegment(tail)
+		syncing.End()
+	}
+	<-s.segments
+	s.finish(l, err)
+	s.start()
+}
+
+// finish tells the listeners of a log's sync, and queues the log again if others have come meanwhile.
+func (s *syncer) finish(l *Log, err error) {
+	for _, listener := range l.syncs.served {
+		listener.Synced(l, err)
+	}
+	clear(l.syncs.served)
+	l.syncs.served = l.syncs.served[:0]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.syncs.busy = len(l.syncs.waiting) > 0; l.syncs.busy {
+		s.logs = append(s.logs, l)
+	}
+}

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -113,6 +114,7 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 		w.set(topic)
 		bad, good := w.find("t", 0), w.find("t", 1)
 		produce(t, bad, 1)
+		synctest.Wait() // for its sync
 		_, release := hang(faulty, bad.dir(), vfs.OpWrite, ".log")
 		go func() {
 			if _, err := bad.Append(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13}); err != nil {
@@ -152,6 +154,29 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 			t.Errorf("after the probes: %+v", got)
 		}
 	})
+}
+
+func TestHangingSyncIsAStall(t *testing.T) {
+	for file, recordBytes := range map[string]int{"gregor.journal.0": 1, ".log": 100 << 10} {
+		synctest.Test(t, func(t *testing.T) {
+			w, faulty, _ := reportingWorld(t, "/a")
+			w.set(testTopic{name: "t", n: 1, partitions: 1, replicas: []int32{1}})
+			p := w.find("t", 0)
+			produce(t, p, 1)
+			synctest.Wait()
+			_, release := hang(faulty, "/a", vfs.OpSync, file)
+			if _, err := p.Append(batchOf(1, strings.Repeat("v", recordBytes)), AppendOptions{Acks: 1, Version: 13}); err != nil {
+				t.Fatal(err)
+			}
+			if pass(stallTimeout + 2*diskwatch.LookEvery); !w.m.Stalled() || p.highWatermark() != 1 {
+				t.Errorf("while %s hangs: stalled %t, high watermark %d", file, w.m.Stalled(), p.highWatermark())
+			}
+			release()
+			if pass(time.Second); w.m.Stalled() || p.highWatermark() != 2 {
+				t.Errorf("after the sync of %s: stalled %t, high watermark %d", file, w.m.Stalled(), p.highWatermark())
+			}
+		})
+	}
 }
 
 // A fetch session keeps its replicas, and so bypasses the lookup. The change of leaders that follows a stall

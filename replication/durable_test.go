@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -69,6 +70,16 @@ func cachingConfig() storage.LogConfig {
 	cfg := storage.DefaultLogConfig()
 	writeCaching(&cfg)
 	return cfg
+}
+
+// cachingValues is cachingConfig for a Manager.
+func cachingValues(tb testing.TB) *config.Values {
+	tb.Helper()
+	values, _, err := config.Build(config.Source{Name: "test", Lines: []config.Line{{Key: "log.write.caching", Value: "true"}}})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return values
 }
 
 // confirm lets follower 2 fetch a partition's only record, and confirm it.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
@@ -153,11 +152,7 @@ func from(offset int64) ReadOptions {
 // newManager is the manager of broker 1.
 func newManager(tb testing.TB, logs *storage.Manager) *Manager {
 	tb.Helper()
-	values, _, err := config.Build(config.Source{Name: "test", Lines: []config.Line{{Key: "log.write.caching", Value: "true"}}}) // see cachingConfig
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return New(Options{Logs: logs, NodeID: 1, Config: values, Now: time.Now, Log: zerolog.Nop()})
+	return New(Options{Logs: logs, NodeID: 1, Config: cachingValues(tb), Now: time.Now, Log: zerolog.Nop()})
 }
 
 // world is a cluster as broker 1 sees it.

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // The link is never interrupted, and the records' timestamps are recent. Only the lag tells that a marker may be gone.

@@ -23,6 +23,7 @@
 //	a log directory    dir*.go identity.go process.go stamp*.go probe.go; space*.go for a full disk
 //	segments           log.go segment*.go roll.go flush.go handle.go hardlink.go
 //	writes             check.go check_cost.go inflate.go validate a batch, and append.go writes it
+//	syncs              durable.go syncer.go make records durable, the short tails through journal*.go
 //	reads              read*.go slice.go lookup.go; index*.go seek.go scan.go find a position
 //	producers          producers.go snapshot*.go; for transactions verify.go txnindex.go aborted.go open_transactions.go
 //	stored offsets     checkpoint.go epochs.go logstart.go startnotes.go savedoffsets.go atomicfile.go
@@ -41,6 +42,8 @@
 //	                                            directory has seen (stamp.go)
 //	  gregor.processes                          ids of the last processes that used the directory,
 //	                                            so that the broker knows them to be dead (process.go)
+//	  gregor.journal.0, gregor.journal.1        copies of the logs' newest records; until a clean
+//	                                            shutdown (journal.go, journal_format.go)
 //	  .reserve                                  space that is released when the disk is full
 //	                                            (space_file.go)
 //	  .kafka_cleanshutdown                      {"version":0,"brokerEpoch":7,"directories":[<ids>]}
@@ -150,6 +153,8 @@
 //     batch with a wrong length, wrong offsets or a wrong CRC. All earlier batches stay, even if they were
 //     never synced. If a crash does not explain the damage, the removed records go to a stray log
 //     (loadState.needsStray).
+//   - Synced records are only in the journal. They are appended when the rest of the recovery has
+//     found the log's end (journal_replay.go).
 //   - Index entries above the snapshot are torn. They are dropped. If the remaining entries do not lead to
 //     a batch that ends at the snapshot, recovery begins earlier.
 //   - A segment was preallocated and not filled. Zeros follow its last batch, and nothing was lost.
@@ -207,15 +212,14 @@
 // operation that cannot be repeated, such as a truncation, takes the directory offline when the reserve is
 // used up.
 //
-// After an acknowledged flush (Log.Flush, flush.messages, flush.ms), everything below the recovery point
-// survives a power cut. Without a flush, as in Kafka, everything that was acknowledged survives the end of
-// the process, and replication protects against other failures.
+// Everything below Log.Durable survives a power cut. All other appends that have returned survive the end of the process.
 //
 // # Goroutines and locks
 //
 // Between Start and Close, the Manager has one goroutine that schedules the periodic tasks, one goroutine for
 // each running task (periodicTask in background.go), and log.cleaner.threads goroutines that clean compacted
-// logs (cleaner.go). Everything else runs on the caller's goroutine.
+// logs (cleaner.go). A log directory has goroutines for its syncs while there are any (syncer.go). Everything
+// else runs on the caller's goroutine.
 //
 // Log.mu serializes the appends to one log. It is held during one positional write, but never while a file is
 // synced, created or renamed. The exception is truncation, which is rare and excludes appends anyway. A
@@ -228,7 +232,8 @@
 //	periodicTask.mu > logDir.changeMu > Log.housekeepingMu > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
 //	Log.housekeepingMu > logDir.ckptMu > startNotes.mu, Manager.mu
-//	innermost, holding nothing else: Manager.mu, the pacers' locks, Log.tailMu,
+//	Log.housekeepingMu > journal.writing > journal.mu, logDir.ckptMu
+//	innermost, holding nothing else: Manager.mu, syncer.mu, the pacers' locks, Log.tailMu,
 //	  Log.epochMu, background.mu, segmentCache.mu, handle.mu
 //
 // Readers use immutable lists: Log.segs is replaced as a whole, and the end of the log (tail) changes

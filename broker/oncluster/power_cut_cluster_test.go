@@ -13,28 +13,33 @@ import (
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 )
 
-// docs/transactions.md says that a power cut of all replicas can tear transactions, and that one setting prevents it.
-func TestFlushedTransactionsSurviveAPowerCut(t *testing.T) {
+// A power cut of all replicas tears transactions only with write.caching.
+func TestTransactionsSurviveAPowerCut(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts two clusters several times") // too slow under the race detector
 	}
-	t.Run("flushed", func(t *testing.T) {
-		withBank(t, []string{"log.flush.interval.messages=1"}, func(t *testing.T, b *bank) {
-			for seed := range uint64(3) {
-				if harm := b.cutPowerUnderLoad(seed); harm != (transferHarm{}) {
-					t.Fatalf("after power cut %d: %+v", seed, harm)
+	for name, settings := range map[string][]string{
+		"default settings": nil,
+		"flush.messages":   {"log.write.caching=true", "log.flush.interval.messages=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBank(t, settings, func(t *testing.T, b *bank) {
+				for seed := range uint64(3) {
+					if harm := b.cutPowerUnderLoad(seed); harm != (transferHarm{}) {
+						t.Fatalf("after power cut %d: %+v", seed, harm)
+					}
 				}
-			}
+			})
 		})
-	})
-	t.Run("default settings", func(t *testing.T) {
-		withBank(t, nil, func(t *testing.T, b *bank) {
+	}
+	t.Run("write.caching", func(t *testing.T) {
+		withBank(t, []string{"log.write.caching=true"}, func(t *testing.T, b *bank) {
 			for seed := range uint64(30) {
 				if b.cutPowerUnderLoad(seed).torn > 0 {
 					return
 				}
 			}
-			t.Error("no transaction was torn without the setting, so these power cuts prove nothing")
+			t.Error("no transaction was torn with the setting, so these power cuts prove nothing")
 		})
 	})
 }
@@ -50,7 +55,7 @@ type bank struct {
 type transferHarm struct{ torn, lost, abortedButVisible int }
 
 func withBank(t *testing.T, settings []string, test func(*testing.T, *bank)) {
-	settings = append(settings, "min.insync.replicas=2", "transaction.state.log.num.partitions=3")
+	settings = append(settings, "transaction.state.log.num.partitions=3")
 	clustertest.Run(t, clustertest.Options{Nodes: 3, Settings: settings}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("debit", 1, 3)
 		c.CreateTopic("credit", 1, 3)

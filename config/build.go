@@ -103,7 +103,8 @@ type builder struct {
 	warned   map[string]bool
 	errs     []error
 
-	zooKeeper setting
+	zooKeeper           setting
+	flushImpliesCaching bool
 }
 
 // Build resolves the sources, given in ascending precedence, into Values. It
@@ -123,9 +124,11 @@ func Build(sources ...Source) (*Values, []Warning, error) {
 	}
 	b.old()
 	b.nodeID()
+	b.impliedWriteCaching()
 	b.checkPlaceholders()
 	v := newValues(b.set)
 	v.zooKeeper = b.zooKeeper
+	v.flushImpliesCaching.Store(b.flushImpliesCaching)
 	b.errs = append(b.errs, v.check()...)
 	if len(b.errs) > 0 {
 		return nil, b.warnings, errors.Join(b.errs...)

@@ -83,7 +83,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		FileDeleteDelayMs:         num("file.delete.delay.ms"),
 		FlushMessages:             num("flush.messages"),
 		FlushMs:                   num("flush.ms"),
-		WriteCaching:              get("write.caching").flag,
+		WriteCaching:              get(WriteCachingKey).flag,
 		IndexIntervalBytes:        int32(num("index.interval.bytes")),
 		MinCleanableRatio:         get("min.cleanable.dirty.ratio").flt,
 		MinCompactionLagMs:        num("min.compaction.lag.ms"),

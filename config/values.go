@@ -19,6 +19,8 @@ type Values struct {
 	clusterBacksUp atomic.Bool
 	// zooKeeper is zookeeper.connect, which only CheckNewCluster reads.
 	zooKeeper setting
+	// flushImpliesCaching says that the static value of log.write.caching follows from log.flush.interval.messages.
+	flushImpliesCaching atomic.Bool
 }
 
 // layers is one immutable state of Values.

@@ -174,7 +174,8 @@ test-root: export GREGOR_TEST_FULL := 1
 test-root: build
 	@test "$$(id -u)" = 0 || { echo "make test-root needs root"; exit 1; }
 	$(GO) test -vet=off -count=1 -run '^TestPackage$$' ./internal/dist
-	$(GO) -C compat-tests test -vet=off -count=1 -run '^TestFullAndFailing$$' ./chaos/volume
+	@command -v mkfs.xfs > /dev/null || echo "The power of XFS is not cut, because this machine has no mkfs.xfs (xfsprogs)."
+	GREGOR_BIN='$(CURDIR)/bin/gregor' $(GO) -C compat-tests test -vet=off -count=1 -v ./chaos/volume
 ifeq ($(wildcard /sys/fs/cgroup/cgroup.procs),)
 	@echo "TestSmallContainer is not repeated as root, because this machine has no control groups of version 2."
 else

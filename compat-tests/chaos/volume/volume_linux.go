@@ -1,6 +1,6 @@
 // Package volume gives each broker a disk of its own that can become full and
-// that can fail: an ext4 file system in a file, mounted by a loop device. It
-// needs Linux and root.
+// that can fail: an ext4 or XFS file system in a file, mounted by a loop
+// device. It needs Linux and root.
 //
 // A disk that fails is shut down as ext4's own crash tests do it: from then on
 // every call on it is answered with EIO, and what was not synced to it is lost,
@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"unsafe"
@@ -40,8 +41,23 @@ func Supported() error {
 	return nil
 }
 
-// New makes a volume of a size in bytes in the file image and mounts it at dir.
-func New(image, dir string, size int64) (*Volume, error) {
+// FileSystem is the suffix of the program that makes it, such as mkfs.ext4.
+type FileSystem string
+
+// The file systems.
+const (
+	Ext4 FileSystem = "ext4"
+	XFS  FileSystem = "xfs"
+)
+
+// Ext4 keeps nothing back for root, who runs the brokers here.
+var mkfsOptions = map[FileSystem][]string{Ext4: {"-q", "-F", "-m", "0"}, XFS: {"-q", "-f"}}
+
+// New makes an ext4 volume of a size in bytes in the file image and mounts it at dir.
+func New(image, dir string, size int64) (*Volume, error) { return NewWith(Ext4, image, dir, size) }
+
+// NewWith is New with another file system.
+func NewWith(fs FileSystem, image, dir string, size int64) (*Volume, error) {
 	f, err := os.Create(image)
 	if err != nil {
 		return nil, err
@@ -49,8 +65,7 @@ func New(image, dir string, size int64) (*Volume, error) {
 	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
 		return nil, err
 	}
-	// Nothing is kept back for root, who runs the brokers here.
-	if err := run("mkfs.ext4", "-q", "-F", "-m", "0", image); err != nil {
+	if err := run("mkfs."+string(fs), slices.Concat(mkfsOptions[fs], []string{image})...); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -100,7 +115,7 @@ func (v *Volume) Free() error {
 	return nil
 }
 
-// ext4's request to shut down, without writing what is in memory.
+// The request to shut down, which XFS knows too, without writing what is in memory.
 const (
 	shutdown        = 0x8004587d // _IOR('X', 125, __u32)
 	withoutFlushing = 2

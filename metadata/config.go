@@ -124,6 +124,10 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 		r.fail(err, message)
 		return
 	}
+	if problem := img.writeCachingProblem(a.Resource.Type, old, next); problem != "" {
+		r.fail(kerr.InvalidConfig, problem)
+		return
+	}
 	if a.Resource.Type == ConfigTopic {
 		if err := env.Rules.checkChange(old, next); err != nil {
 			r.fail(kerr.InvalidConfig, err.Error())

@@ -1,5 +1,7 @@
 package metadata
 
+import "fmt"
+
 // This file has what nodes of release 0.8.0 must hear from this release, because they know no release number. The other files of this
 // name belong to it. compat-tests/upgrade shows what happens without them. COMPAT(0.8)
 
@@ -43,3 +45,29 @@ func unnumberedRelease(release08 bool) int {
 
 // storesReleases is false while the active controller runs 0.8.0, and so drops the release from another controller's registration.
 func (i *Image) storesReleases() bool { return i.controller.record.release() > 8 }
+
+var writeCachingKeys = map[ConfigType]string{ConfigTopic: "write.caching", ConfigBroker: "log.write.caching"}
+
+// writeCachingProblem rejects a new or changed value while a node runs 0.8.0. Such a broker would ignore false, and such a controller would
+// reject every other change of the topic. Deleting the setting is always possible.
+func (i *Image) writeCachingProblem(of ConfigType, old, next map[string]string) string {
+	key, applies := writeCachingKeys[of]
+	if value, set := next[key]; !applies || !set || value == old[key] {
+		return ""
+	}
+	const needed, problem = 9, "%s needs gregor 0.9.0 or later on all nodes. Upgrade node %d first"
+	for _, b := range i.regs {
+		if b.liveRev != 0 && b.live.release() < needed {
+			return fmt.Sprintf(problem+".", key, b.id)
+		}
+	}
+	if c := &i.controller; c.fence != 0 && c.record.release() < needed {
+		return fmt.Sprintf(problem+".", key, c.record.ID)
+	}
+	for _, c := range i.controllers {
+		if c.Release < needed && c.ID != i.ControllerID() {
+			return fmt.Sprintf(problem+", or unregister that controller if it no longer exists.", key, c.ID)
+		}
+	}
+	return ""
+}

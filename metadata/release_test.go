@@ -3,6 +3,7 @@ package metadata
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -65,5 +66,37 @@ func TestControllerRegistersUntilItsReleaseIsStored(t *testing.T) {
 	_, plan := RegisterController(img, own)
 	if img = under(upgraded, plan.Commit[0].Value); img.Controller(own.ID).Release != Release || img.AwaitsRegistration(own) {
 		t.Errorf("the registration is %+v", img.Controller(own.ID))
+	}
+}
+
+func TestWriteCachingWaitsForTheUpgrade(t *testing.T) {
+	for name, c := range map[string]struct {
+		broker, active, standby int
+		want                    string
+	}{
+		"all are upgraded": {Release, Release, Release, ""},
+		"a broker":         {8, Release, Release, "Upgrade node 1 first"},
+		"the controller":   {Release, 8, Release, "Upgrade node 2 first"},
+		"a standby":        {Release, Release, 0, "Upgrade node 3 first"},
+	} {
+		img, err := FromKVs([]KV{
+			{Key: liveKey(1), Value: encode(liveRecord{V: 1, Release: c.broker}), CreateRevision: 1, ModRevision: 1},
+			{Key: keyController, Value: encode(controllerRecord{V: 1, ID: 2, Release: c.active}), CreateRevision: 1, ModRevision: 1},
+			{Key: controllerNodeKey(3), Value: encode(controllerNodeRecord{V: 1, Release: c.standby}), CreateRevision: 1, ModRevision: 1},
+		}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		set := ConfigAlteration{Resource: allBrokers(), Ops: []ConfigOp{{Key: "log.write.caching", Value: new("false")}}}
+		if got := AlterConfigs(img, &Env{}, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (c.want == "") || !strings.Contains(got.Message, c.want) {
+			t.Errorf("%s: %+v", name, got)
+		}
+		caching := map[string]string{"write.caching": "true"}
+		if got := img.writeCachingProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {
+			t.Errorf("%s, for a topic: %q", name, got)
+		}
+		if got := img.writeCachingProblem(ConfigTopic, caching, caching) + img.writeCachingProblem(ConfigTopic, caching, nil); got != "" {
+			t.Errorf("%s: the setting cannot be kept or deleted: %s", name, got)
+		}
 	}
 }

@@ -89,6 +89,10 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(err, message)
 		return
 	}
+	if problem := img.writeCachingProblem(ConfigTopic, nil, configs); problem != "" {
+		r.fail(kerr.InvalidConfig, problem)
+		return
+	}
 	replicas, ok := placeNewTopic(img, env, t, r)
 	if !ok {
 		return

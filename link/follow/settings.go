@@ -36,6 +36,7 @@ func settingsOf(ours *config.Values, source source.Configs) (settings map[string
 		switch {
 		case slices.Contains(obsoleteKeys, key):
 		case ours.LacksBucketFor(key):
+		case key == config.WriteCachingKey: // Redpanda has it too. Whether a power cut may lose records here is not for the source to decide.
 		case config.ValidationKeyFor(key) != "":
 			if c.Value == "true" { // The user must learn that validation ends with the cutover.
 				rejected = append(rejected, key+"=true (gregor's setting is "+config.ValidationKeyFor(key)+")")

@@ -37,6 +37,7 @@ var (
 	}
 	brokerChecks = []step{
 		{"The speed of the disks", (*exam).checkSlowDisks},
+		{"Write caching", (*exam).checkWriteCaching},
 		{"The metrics", (*exam).checkMetrics},
 		{"The memory", (*exam).checkMemory},
 		{"The groups", (*exam).checkGroups},

@@ -39,6 +39,7 @@ var Checks = []Check{
 	{Name: "min-isr", Scope: OfCluster},
 	{Name: "under-replicated", Scope: OfCluster},
 	{Name: "one-replica", Scope: OfCluster},
+	{Name: "write-caching", Scope: OfCluster},
 	{Name: "balancer", Scope: OfCluster},
 	{Name: "bucket", Scope: OfCluster},
 	{Name: "backup", Scope: OfCluster},

@@ -48,7 +48,12 @@ func fileSums(t *testing.T, dir string) map[string][sha256.Size]byte {
 // TestExportSurvivesKills kills the export in each of its phases. The import then stands in for Apache Kafka.
 func TestExportSurvivesKills(t *testing.T) {
 	t.Parallel()
-	dir := storedNode(t, "testdata/format-1-killed.tar.gz")
+	for _, archive := range []string{"testdata/format-1-killed.tar.gz", withJournal} {
+		t.Run(filepath.Base(archive), func(t *testing.T) { exportWithKills(t, storedNode(t, archive)) })
+	}
+}
+
+func exportWithKills(t *testing.T, dir string) {
 	before := fileSums(t, filepath.Join(dir, "data"))
 	for _, phase := range []string{"cloning", "recovering", "completing"} {
 		cmd := command(t.Context(), dir, "export", "server.properties")
@@ -82,10 +87,10 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "com.example.plugin=kept", "users.dir=users", "super.users=User:admin",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "delegation.token.secret.key=${env:SECRET}",
 		"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
-		"topic.rule.max.partitions=12", "topic.rule.keep=topics:* deny:delete")
+		"topic.rule.max.partitions=12", "topic.rule.keep=topics:* deny:delete", "log.write.caching=true")
 	to := filepath.Join(dir, `Käfka \ 🪲`)
 	out, said, code := run(t, dir, []string{"SECRET=hidden", "KAFKA_NUM_PARTITIONS=7"}, "export", "server.properties", "--to", to)
-	if code != 0 || !strings.Contains(out, "warning: users.dir no longer applies") {
+	if code != 0 || !strings.Contains(out, "warning: users.dir no longer applies") || !strings.Contains(out, "Kafka does not sync") {
 		t.Fatal(out, said)
 	}
 	got, err := loadProperties(filepath.Join(to, "server.properties"))
@@ -96,11 +101,36 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 		"log.dirs": regexp.QuoteMeta(to), "num.partitions": "7", "com.example.plugin": "kept", "users.dir": "", "process.roles": "broker,controller",
 		"delegation.token.secret.key": `\$\{env:SECRET\}`, "offsets.topic.replication.factor": "1", "super.users": `User:admin;User:node-\w+`,
 		"controller.quorum.voters": `1@127\.0\.0\.1:\d+`, "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,LOOPBACK:SASL_PLAINTEXT,.*",
-		"topic.rule.max.partitions": "12", "topic.rule.keep": "",
+		"topic.rule.max.partitions": "12", "topic.rule.keep": "", "log.write.caching": "",
 	} {
 		if !regexp.MustCompile("^" + want + "$").MatchString(got[key]) {
 			t.Errorf("%s=%s, want %s", key, got[key], want)
 		}
+	}
+}
+
+func TestWriteCachingBetweenGregorAndKafka(t *testing.T) {
+	t.Parallel()
+	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "log.flush.interval.messages=9223372036854775807")
+	namesLine := regexp.MustCompile(`server.properties:\d+: log.flush.interval.messages: the maximum means log.write.caching=true`)
+	if _, said, _ := run(t, dir, nil, "config", "server.properties"); !namesLine.MatchString(said) {
+		t.Error("gregor config:", said)
+	}
+	p := start(t, dir, nil, "server.properties")
+	admin := kadm.NewClient(newClient(t, p.addr))
+	if err := errors.Join(
+		second(admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "write.caching", Value: new("true")}}, "plain")),
+		second(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.write.caching", Value: new("true")}})),
+	); err != nil {
+		t.Fatal(err)
+	}
+	p.stop()
+	out, said, code := run(t, dir, nil, "export", "server.properties")
+	if code != 0 || !strings.Contains(out, `write.caching (topic "plain")`) || !strings.Contains(out, "log.write.caching (all brokers)") {
+		t.Fatal(out, said)
+	}
+	if out, said, code := run(t, dir, nil, "import", "data-kafka/server.properties", "--dry-run"); code != 0 || !namesLine.MatchString(out) {
+		t.Error("gregor import:", out, said)
 	}
 }
 

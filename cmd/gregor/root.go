@@ -17,7 +17,7 @@ func newRootCommand() *cobra.Command {
 	addGroup(root, "run", "Run a broker:", newStartCommand(), newDevCommand())
 	addGroup(root, "node", "Prepare and maintain a node:",
 		newConfigCommand(), newExportCommand(), newFormatCommand(), newHealthCommand(),
-		newImportCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
+		newImportCommand(), newJournalCommand(), newMetadataCommand(), newRandomUUIDCommand(), newTierCommand())
 	root.AddCommand(newDocsCommand(), newVersionCommand(), newChartCheckCommand(), newChartRestoreCommand())
 	return root
 }

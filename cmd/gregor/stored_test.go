@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,12 +20,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A released format is a pair of archives in testdata: a data directory as a broker of that
 // time left it when it was killed, and when it was stopped. They are written with
 //
-//	go test ./cmd/gregor -run TestStoredData -write-format 2 -written-by path/to/gregor
+//	go test ./cmd/gregor -run TestStoredData -write-format 8 -written-by path/to/gregor
 var (
 	writeFormat = flag.Int("write-format", 0, "write the archives of this format")
 	writtenBy   = flag.String("written-by", "", "the gregor that does it")
@@ -264,14 +269,33 @@ func writeStored(t *testing.T, format int, binary string) {
 		t.Fatal(err)
 	}
 	_ = p.cmd.Wait() // says that it was killed
+	loseJournaledBatch(t, filepath.Join(dir, "data"))
 	pack(t, dir, fmt.Sprintf("testdata/format-%d-killed.tar.gz", format))
 	run().stop()
 	pack(t, dir, fmt.Sprintf("testdata/format-%d-stopped.tar.gz", format))
 }
 
+// loseJournaledBatch takes the last batch of a partition from its segment, as a power cut can, so that only the journal has the batch.
+func loseJournaledBatch(t *testing.T, dir string) {
+	t.Helper()
+	if has, err := storage.HasJournal(vfs.OS{}, dir); err != nil || !has {
+		t.Fatal("there is no journal: ", err)
+	}
+	segment := filepath.Join(dir, "trimmed-0", "00000000000000000000.log")
+	data, err := os.ReadFile(segment)
+	if err != nil {
+		t.Fatal(err)
+	}
+	batches := slices.Collect(protocol.Batches(data))
+	if err := os.Truncate(segment, int64(len(data)-len(batches[len(batches)-1]))); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func pack(t *testing.T, dir, archive string) {
 	t.Helper()
-	err := os.MkdirAll(filepath.Dir(archive), 0o755)
+	reserve := filepath.Join(dir, "data", ".reserve") // it has only zeros, which each test would unpack
+	err := errors.Join(os.MkdirAll(filepath.Dir(archive), 0o755), os.RemoveAll(reserve))
 	f, err2 := os.Create(archive)
 	if err = errors.Join(err, err2); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,9 @@ func (e *exporter) cloneDirectory(ctx context.Context, d directory) error {
 	if err != nil {
 		return err
 	}
-	files = slices.DeleteFunc(files, func(f vfs.Info) bool { return !readByRecovery.MatchString(f.Name) })
+	files = slices.DeleteFunc(files, func(f vfs.Info) bool {
+		return !readByRecovery.MatchString(f.Name) && !slices.Contains(storage.JournalFiles[:], f.Name)
+	})
 	if err := e.cloneFiles(ctx, d.From, d.work(), files); err != nil {
 		return err
 	}
@@ -82,7 +84,8 @@ func (e *exporter) cloneDirectory(ctx context.Context, d directory) error {
 	return nil
 }
 
-// cloneFiles links all segments. Recovery copies a linked segment before it cuts it, and completeLog copies those that Kafka could change.
+// cloneFiles links all segments. Recovery copies a linked segment before it cuts it or appends the journal's records, and completeLog
+// copies those that Kafka could change.
 func (e *exporter) cloneFiles(ctx context.Context, from, to string, files []vfs.Info) error {
 	if err := os.Mkdir(to, filemode.Dir); err != nil {
 		return err

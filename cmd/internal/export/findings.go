@@ -50,6 +50,7 @@ func (f *findings) check(force bool) error {
 
 func (f *findings) print(w io.Writer) {
 	fmt.Fprintln(w, "Kafka has no console, schema registry, HTTP metrics, balancer or backups.")
+	fmt.Fprintln(w, "Kafka does not sync records before it acknowledges them, unless you set log.flush.interval.messages=1.")
 	if len(f.leftOut) > 0 {
 		fmt.Fprintf(w, "settings and features that are left out:\n  %s\n", strings.Join(slices.Sorted(slices.Values(f.leftOut)), "\n  "))
 	}

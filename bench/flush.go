@@ -18,10 +18,18 @@ const (
 
 var flushShape = shape{records: 2, valueBytes: 1000, batches: 16, partitions: 16}
 
+// flushSettings undo equalWork, because both brokers sync here. Kafka and the baseline may not know write.caching.
+func flushSettings(subject string) []string {
+	if subject == "gregor" {
+		return []string{flushConfig, "write.caching=false"}
+	}
+	return []string{flushConfig}
+}
+
 // flushAlone measures flush.messages=1 on one broker.
 func (b *bench) flushAlone() error {
 	for _, s := range b.brokers() {
-		if err := s.createTopic(flushTopic, int32(flushShape.partitions), flushConfig); err != nil {
+		if err := s.createTopic(flushTopic, int32(flushShape.partitions), flushSettings(s.name)...); err != nil {
 			return err
 		}
 	}
@@ -32,7 +40,7 @@ func (b *bench) flushAlone() error {
 func (b *bench) flushReplicated() error {
 	var all []*subject
 	for _, c := range b.clusters {
-		if err := c.createTopic(flushTopic, slices.Repeat(rotations[:1], flushShape.partitions), flushConfig); err != nil {
+		if err := c.createTopic(flushTopic, slices.Repeat(rotations[:1], flushShape.partitions), flushSettings(c.name)...); err != nil {
 			return err
 		}
 		all = append(all, c.subject())

@@ -30,6 +30,9 @@ var kafkaJVM = []string{
 // else is the default, which is the same for both.
 var common = []string{"log.segment.delete.delay.ms=1000", "auto.create.topics.enable=false"}
 
+// equalWork makes gregor acknowledge from the page cache, as Kafka does.
+var equalWork = []string{"log.write.caching=true"}
+
 // subject is what is measured: a broker or the floor.
 type subject struct {
 	name string
@@ -124,7 +127,7 @@ func (t tools) prepare(name, dir string) (*subject, error) {
 	case "gregor", "baseline":
 		t = t.of(name)
 		s.profiler = t.profiler
-		settings := slices.Concat(common, t.both, t.settings)
+		settings := slices.Concat(common, equalWork, t.both, t.settings)
 		if s.http, err = t.httpAddress(); s.http != "" {
 			settings = append(settings, "http.address="+s.http)
 		}

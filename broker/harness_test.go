@@ -53,7 +53,8 @@ func startBroker(t testing.TB, opts func(*Options), settings ...config.Line) *te
 func startBrokerOn(t testing.TB, disk vfs.FS, opts func(*Options), settings ...config.Line) *testBroker {
 	t.Helper()
 	dir := t.TempDir()
-	lines := append([]config.Line{{Key: "node.id", Value: "1"}, {Key: "log.dirs", Value: dir}}, settings...)
+	// With write caching, a fetch sees what acks=1 has acknowledged. The tests of syncs turn it off.
+	lines := append([]config.Line{{Key: "node.id", Value: "1"}, {Key: "log.dirs", Value: dir}, {Key: "log.write.caching", Value: "true"}}, settings...)
 	cfg, _, err := config.Build(config.Source{Name: "test", Lines: lines})
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,13 @@ func flushEachRecord() map[string]*string {
 	return map[string]*string{"flush.messages": kmsg.StringPtr("1")}
 }
 
-func syncsRecords(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") }
+func withoutCaching() map[string]*string {
+	return map[string]*string{"write.caching": kmsg.StringPtr("false")}
+}
+
+func syncsRecords(op vfs.Op) bool {
+	return op.Kind == vfs.OpSync && (strings.HasSuffix(op.Name, ".log") || strings.Contains(op.Name, "gregor.journal"))
+}
 
 // producedPartitions lists the partitions of a response in the order of the request.
 func producedPartitions(resp kmsg.Response) (all []kmsg.ProduceResponseTopicPartition) {
@@ -26,14 +32,18 @@ func producedPartitions(resp kmsg.Response) (all []kmsg.ProduceResponseTopicPart
 	return all
 }
 
-// TestPartitionsOfARequestSyncTogether: all syncs begin before the first one ends, and no high
-// watermark passes a record before its sync.
+// One fsync serves all partitions, and no high watermark passes a record before that fsync.
 func TestPartitionsOfARequestSyncTogether(t *testing.T) {
+	t.Run("acks=all", func(t *testing.T) { testSyncTogether(t, withoutCaching(), -1) })
+	t.Run("flush.messages", func(t *testing.T) { testSyncTogether(t, flushEachRecord(), 1) })
+}
+
+func testSyncTogether(t *testing.T, configs map[string]*string, acks int16) {
 	const partitions = 8
 	disk := vfs.NewFaulty(vfs.OS{}, nil)
 	b := startBrokerOn(t, disk, nil)
-	id := b.createTopic("durable", partitions, flushEachRecord())
-	req := produceRequest(9, 1)
+	id := b.createTopic("durable", partitions, configs)
+	req := produceRequest(9, acks)
 	for i := range int32(partitions) {
 		addRecords(req, "durable", id, i, records(protocol.BatchParams{}, 1, 10))
 	}
@@ -51,12 +61,10 @@ func TestPartitionsOfARequestSyncTogether(t *testing.T) {
 	c.send(c.frame(req))
 	func() {
 		defer close(release)
-		for i := range partitions {
-			select {
-			case <-syncing:
-			case <-time.After(time.Minute):
-				t.Fatalf("only %d of %d syncs began", i, partitions)
-			}
+		select {
+		case <-syncing:
+		case <-time.After(time.Minute):
+			t.Fatal("no sync began")
 		}
 		for i := range int32(partitions) {
 			p, err := b.partitions.Partition("durable", i)
@@ -72,6 +80,9 @@ func TestPartitionsOfARequestSyncTogether(t *testing.T) {
 		if p.ErrorCode != 0 || p.BaseOffset != 1 {
 			t.Errorf("partition %d: offset %d, error %d", p.Partition, p.BaseOffset, p.ErrorCode)
 		}
+	}
+	if len(syncing) > 0 {
+		t.Errorf("the request took %d more fsyncs", len(syncing))
 	}
 }
 

@@ -26,6 +26,7 @@ func listenerWithTLS(t *testing.T) (map[string]*secure.Listener, *tls.Config) {
 		t.Fatal(err)
 	}
 	cfg, _, err := config.Build(config.Source{Name: "test", Lines: []config.Line{
+		{Key: "log.write.caching", Value: "true"},
 		{Key: "ssl.keystore.type", Value: "PEM"},
 		{Key: "ssl.keystore.key", Value: string(key)},
 		{Key: "ssl.keystore.certificate.chain", Value: string(cert)},

@@ -34,7 +34,7 @@ func (l *leadership) committableEnd() int64 {
 type leaderSync Partition
 
 // Synced does not wait for role, because a change of roles may itself wait for the disk.
-func (s *leaderSync) Synced(log *storage.Log, err error) {
+func (s *leaderSync) Synced(log *storage.Log, err error, round *storage.SyncRound) {
 	p := (*Partition)(s)
 	switch {
 	case err != nil && log == p.log.Load(): // otherwise the log has moved to another directory
@@ -42,10 +42,20 @@ func (s *leaderSync) Synced(log *storage.Log, err error) {
 		time.AfterFunc(syncRetryPause, p.lockAndEndSync)
 	case p.role.TryRLock():
 		defer p.role.RUnlock()
-		p.endSync()
+		p.endSync(wakeupsOf(round))
 	default:
 		go p.lockAndEndSync()
 	}
+}
+
+func wakeupsOf(round *storage.SyncRound) *Wakeups {
+	if round == nil {
+		return nil
+	}
+	if round.Shared == nil {
+		round.Shared = new(Wakeups)
+	}
+	return round.Shared.(*Wakeups)
 }
 
 // failUnsynced ends the waits for records whose sync has failed. The records stay in the log, and a retry finds them there.
@@ -60,16 +70,18 @@ func (p *Partition) failUnsynced(log *storage.Log, err error) {
 func (p *Partition) lockAndEndSync() {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	p.endSync()
+	p.endSync(nil)
 }
 
 // endSync moves the high watermark, and requests the next sync if more records have come. The caller holds role.
-func (p *Partition) endSync() {
+func (p *Partition) endSync(wakeups *Wakeups) {
 	l, err := p.leads()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.syncing = false; err == nil && !p.log.Load().Closed() {
+		p.wakeups = wakeups
 		l.advance()
+		p.wakeups = nil
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/protocol"
@@ -184,6 +185,40 @@ func TestPartitionsOfARequestStartTheirSyncsTogether(t *testing.T) {
 				}
 			}
 			wakeups.Flush()
+		}
+	})
+}
+
+func TestConsumerIsWokenAfterAllPartitionsOfARound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, consumer := newSlowSyncs(t, 3, nil, defaults), NewWatcher()
+		close(s.release)
+		for _, p := range s.parts {
+			mustAssign(t, p, 1, 2, 1)
+			produce(t, p, 1) // the first sync of a log is a flush of its own
+			synctest.Wait()
+			consumer.Watch(p, BoundHighWatermark, nil)
+		}
+		consumer.TakeReady(nil)
+		woken := make(chan int, 1)
+		go func() {
+			consumer.Wait(t.Context(), 1, nil)
+			woken <- len(consumer.TakeReady(nil))
+		}()
+		synctest.Wait()
+		s.parts[1].OnHighWatermark(func(mark int64) {
+			if mark == 2 {
+				time.Sleep(time.Millisecond) // in simulated time, so that a consumer that is awake runs first
+			}
+		})
+		var wakeups Wakeups
+		for _, p := range s.parts {
+			if _, err := p.Append(batchOf(1, "v"), AppendOptions{Acks: -1, Version: 13, Wakeups: &wakeups}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if wakeups.Flush(); <-woken != len(s.parts) {
+			t.Error("the consumer was woken before all partitions were committed")
 		}
 	})
 }

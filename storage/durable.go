@@ -31,7 +31,14 @@ func (l *Log) CommitsOnlyDurable(end int64) bool {
 
 // SyncListener gets the result of Log.RequestSync. Synced must not block, because the syncs of other logs wait for it.
 type SyncListener interface {
-	Synced(l *Log, err error)
+	// Synced gets a round if other logs may have become durable with the same write, and otherwise nil.
+	Synced(l *Log, err error, round *SyncRound)
+}
+
+// SyncRound lets the listeners of one write to the journal share work, such as waking a fetch once for all of its partitions.
+type SyncRound struct {
+	// Shared belongs to the listeners, and stays for the next round. It is flushed when all of them have been told.
+	Shared interface{ Flush() }
 }
 
 // RequestSync has Durable moved to the present log end in the background, and the listener told. It does no I/O. The work may wait for
@@ -55,7 +62,7 @@ func (l *Log) BeginSync() *SyncWait {
 }
 
 // Synced implements SyncListener.
-func (w *SyncWait) Synced(_ *Log, err error) { w.result <- err }
+func (w *SyncWait) Synced(_ *Log, err error, _ *SyncRound) { w.result <- err }
 
 // Wait returns when the records are durable that the log had at BeginSync, unless a truncation has removed them.
 func (w *SyncWait) Wait() error {

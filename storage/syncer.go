@@ -37,6 +37,7 @@ type syncer struct {
 	// The other fields belong to run.
 	round    []*Log
 	copied   []copiedTail
+	told SyncRound
 	credit   int64 // how many bytes the journal may take
 	creditAt time.Time
 }
@@ -148,7 +149,10 @@ func (s *syncer) runRound(truncations []journalTruncation) {
 			continue
 		}
 		c.log.noteSynced(c.tail)
-		s.finish(c.log, nil)
+		s.finish(c.log, nil, &s.told)
+	}
+	if s.told.Shared != nil {
+		s.told.Shared.Flush()
 	}
 	clear(s.copied)
 	s.copied = s.copied[:0]
@@ -167,14 +171,14 @@ func (s *syncer) syncInSegment(l *Log) {
 		syncing.End()
 	}
 	<-s.segments
-	s.finish(l, err)
+	s.finish(l, err, nil)
 	s.start()
 }
 
 // finish tells the listeners of a log's sync, and queues the log again if others have come meanwhile.
-func (s *syncer) finish(l *Log, err error) {
+func (s *syncer) finish(l *Log, err error, round *SyncRound) {
 	for _, listener := range l.syncs.served {
-		listener.Synced(l, err)
+		listener.Synced(l, err, round)
 	}
 	clear(l.syncs.served)
 	l.syncs.served = l.syncs.served[:0]

@@ -22,7 +22,7 @@ func TestOneFetchResponseCarriesARequestOfCompressedBatches(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
 	for _, codec := range []protocol.Codec{protocol.Zstd, protocol.LZ4, protocol.Snappy, protocol.Gzip} {
 		clustertest.RunCase(t, codec.String(), clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
-			c.CreateTopic("t", partitions, 1)
+			c.CreateTopic("t", partitions, 1, "write.caching=true") // each new log would be synced by itself
 			topic, broker := c.Image().Topic("t"), c.Client().Broker(1)
 			c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
 				if op.Kind == vfs.OpWrite && strings.Contains(op.Name, "t-1") && strings.HasSuffix(op.Name, ".log") {

@@ -72,7 +72,7 @@ func withCopier(t *testing.T, broker, topic string, test func(*testing.T, *copyL
 		l := &copyLab{t: t, disk: vfs.NewMem(), memory: remote.NewMemory(), img: metadata.Empty()}
 		l.store = flakystore.Retried(t, l.memory)
 		var source config.Source
-		for key, value := range pairs("remote.storage.url=memory://lab " + broker) {
+		for key, value := range pairs("remote.storage.url=memory://lab log.write.caching=true " + broker) {
 			source.Lines = append(source.Lines, config.Line{Key: key, Value: value})
 		}
 		var err error

@@ -98,7 +98,10 @@ func New(t testing.TB, o Options) *Broker {
 	var err error
 	b.logs, err = storage.Open(storage.Options{FS: b.Disk, Dirs: []string{"/logs"}, NodeID: 1, Log: zerolog.Nop()})
 	b.check(err)
-	b.Partitions = replication.New(replication.Options{Logs: b.logs, NodeID: 1, Config: config.Defaults(), Now: time.Now, Log: zerolog.Nop(), Cold: b.Reader})
+	// With write caching, records are committed when their append returns.
+	values, _, err := config.Build(config.Source{Name: "tiertest", Lines: []config.Line{{Key: "log.write.caching", Value: "true"}}})
+	b.check(err)
+	b.Partitions = replication.New(replication.Options{Logs: b.logs, NodeID: 1, Config: values, Now: time.Now, Log: zerolog.Nop(), Cold: b.Reader})
 	t.Cleanup(func() {
 		b.Reader.Close()
 		b.Partitions.Close()

@@ -67,7 +67,11 @@ func labOf(t *testing.T, store metadata.Store, o controller.Options, around func
 			t.Error(err)
 		}
 	})
-	values := config.Defaults()
+	// With write caching, records are committed when their append returns.
+	values, _, err := config.Build(config.Source{Name: "test", Lines: []config.Line{{Key: "log.write.caching", Value: "true"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	l := &lab{t: t, store: store}
 	l.partitions = replication.New(replication.Options{Logs: logs, NodeID: o.NodeID, Config: values, Now: l.now, Isolated: l.isolated.Load, Log: zerolog.Nop()})
 	o.Store, o.Log = store, zerolog.Nop()

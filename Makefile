@@ -203,8 +203,8 @@ test-bench: build
 test-sim:
 	$(GO) run ./sim -seed 1 -count 2 -twice
 	$(GO) run ./sim -seed 3 -count 6
-	$(GO) run ./sim -seed 1 -count 2 -follow
-	$(GO) run ./sim -seed 7 -count 1 -follow # the link forwards
+	$(GO) run ./sim -seed 1 -count 2 -follow # the first link forwards
+	$(GO) run ./sim -seed 6 -count 1 -follow # with write.caching
 	$(GO) run ./sim -seed 1 -count 1 -zones -twice
 
 ## model: search the large state spaces of the election model and the compaction model; takes some minutes and 2 GB

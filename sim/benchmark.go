@@ -24,6 +24,8 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 		return overlay.Bucket, nil
 	case "rules":
 		return overlay.Rules, nil
+	case "journal":
+		return overlay.Journal, nil
 	case "traps":
 		return overlay.Traps, nil
 	}

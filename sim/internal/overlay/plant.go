@@ -26,7 +26,9 @@ type Fault struct {
 }
 
 // All lists the faults that can be planted.
-func All() []Fault { return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket, Rules) }
+func All() []Fault {
+	return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket, Rules, Journal)
+}
 
 // Explains tells whether the fault can cause a finding.
 func (f Fault) Explains(finding string) bool {

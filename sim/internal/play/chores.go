@@ -244,6 +244,7 @@ func (c *client) deleteRecords() error {
 func (c *client) deleteBelow(p *partition, before int64) error {
 	p.DeleteBefore = max(p.DeleteBefore, before)
 	p.topic.deleting++
+	sent, at := time.Now(), c.cluster()
 	resp, err := askLeader[*kmsg.DeleteRecordsResponse](c, p, &kmsg.DeleteRecordsRequest{
 		Version: 2, TimeoutMillis: millis(c.timeout / 2), Topics: []kmsg.DeleteRecordsRequestTopic{{
 			Topic: p.topic.name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.index, Offset: before}},
@@ -256,6 +257,9 @@ func (c *client) deleteBelow(p *partition, before int64) error {
 	result := resp.Topics[0].Partitions[0]
 	if result.ErrorCode == 0 && result.LowWatermark < before {
 		c.s.failf("P17 watermark order: %v was deleted below offset %d, and starts at %d", p, before, result.LowWatermark)
+	}
+	if h, _ := at.historyOf(metadata.PartitionID{Topic: p.topic.id, Partition: p.index}); h != nil && result.ErrorCode == 0 && at == c.cluster() {
+		at.notePurge(h, before, sent)
 	}
 	return c.expect(resp, result.ErrorCode, kerr.OffsetOutOfRange)
 }

@@ -16,10 +16,8 @@ type cluster struct {
 	// noun is what the trace calls its machines.
 	noun     string
 	settings []string
-	// recoveryTimeout is unclean.recovery.timeout.ms.
-	recoveryTimeout time.Duration
-	store           *world.Store
-	ledger          ledger
+	store    *world.Store
+	ledger   ledger
 	metadataWatch
 	balancerWatch
 	backupWatch
@@ -40,8 +38,7 @@ type cluster struct {
 func (s *simulation) newCluster(noun string) *cluster {
 	c := &cluster{sim: s, noun: noun, settings: drawSettings(), store: world.NewStore(s.network.AddHost(s.Latency))}
 	c.ledger.Ledger = judge.NewLedger(s.OffsetsRetention)
-	c.recoveryTimeout = pick(20*time.Second, 5*time.Minute, 5*time.Minute)
-	s.tracef("each %s has %v, and waits %v for replicas that are down", noun, c.settings, c.recoveryTimeout)
+	s.tracef("each %s has %v", noun, c.settings)
 	c.watchMetadata()
 	for i := range s.Brokers + s.Controllers {
 		disk := &world.Disk{Files: vfs.NewMem(), Latency: pick(time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)}

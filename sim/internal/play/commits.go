@@ -38,6 +38,8 @@ type history struct {
 	commits []commit
 	// purges are the requests of an application to delete the records that it has read.
 	purges []purge
+	// keptStarts has the last acknowledged purge of each replica.
+	keptStarts map[int32]keptStart
 	// stable is the highest last stable offset of a leader.
 	stable int64
 	// replacedAt is when each former leader got its successor.
@@ -61,12 +63,31 @@ func (c *cluster) historyOf(id metadata.PartitionID) (*history, *metadata.Topic)
 	if t == nil || int(id.Partition) >= len(t.Partitions) || t.Name == sideName || t.Link != "" && img.Link() != nil && img.Link().State != metadata.LinkOwn {
 		return nil, nil
 	}
+	return c.anyHistoryOf(t, id.Partition), t
+}
+
+func (c *cluster) anyHistoryOf(t *metadata.Topic, partition int32) *history {
+	id := metadata.PartitionID{Topic: t.ID, Partition: partition}
 	if c.histories[id] == nil {
-		c.histories[id] = &history{id: id, name: fmt.Sprint(t.Name, "-", id.Partition), files: map[int32]*replicaFiles{}, replacedAt: map[int32]time.Time{}}
+		c.histories[id] = &history{
+			id: id, name: fmt.Sprint(t.Name, "-", partition),
+			files: map[int32]*replicaFiles{}, replacedAt: map[int32]time.Time{}, keptStarts: map[int32]keptStart{},
+		}
 	}
 	h := c.histories[id]
 	h.compacted = t.Internal || c.sim.everCompacted[t.ID]
-	return h, t
+	return h
+}
+
+// eachLog yields all partitions, for their files. The histories of those that may lose records at any time have no commits.
+func (c *cluster) eachLog(yield func(*history) bool) {
+	for _, t := range c.image().Topics() {
+		for n := range t.Partitions {
+			if !yield(c.anyHistoryOf(t, int32(n))) {
+				return
+			}
+		}
+	}
 }
 
 // eachPartition yields the partitions that have a history, with their present states.
@@ -168,6 +189,7 @@ func (m *machine) judgeCommit(r *watchedReplica, mark int64) {
 		m.s.failf("P19 log matching: %v has the high watermark %d in %v, and lacks the committed record at offset %d", m, mark, h, agreed)
 	}
 	if mark > h.End {
+		m.judgeSyncedCommit(h, r, mark)
 		from := h.End
 		h.Extend(files.readRange(from, mark), mark)
 		c.commits++
@@ -194,6 +216,9 @@ func (m *machine) judgeLeader(r *watchedReplica) {
 	}
 	if limit := log.Config().RetentionBytes; r.epoch == *r.leaderEpoch && start > r.start && log.Size() < limit && t.Configs["remote.storage.enable"] != "true" && !m.s.deletesRecords(t) {
 		m.s.failf("P18 repeatable read: retention has left %d bytes of %v at %v, with retention.bytes=%d", log.Size(), h, m, limit)
+	}
+	if t.Configs["remote.storage.enable"] != "true" { // otherwise the tier key has the log start
+		m.judgeKeptStart(h, start)
 	}
 	r.epoch, r.start, r.stable, r.highWatermark = *r.leaderEpoch, start, stable, mark
 	h.Start, h.stable = max(h.Start, start), max(h.stable, stable)

@@ -1,15 +1,11 @@
 package main
 
 import (
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/sim/internal/excuse"
-	"github.com/gregor-broker/gregor/sim/internal/judge"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -23,6 +19,8 @@ type diskHistory struct {
 	accounted      int
 	// settledDamages counts those before the cluster last settled.
 	settledDamages int
+	// fileLosses counts those that are no power cuts, and settledFileLosses those of them before the cluster last settled.
+	fileLosses, settledFileLosses int
 	// outdated says that a disk has gone back in time since then, or has outlasted the registration of its broker.
 	outdated bool
 	// registered is the process that registered last, and granted the last one that got a broker epoch.
@@ -33,11 +31,9 @@ type diskHistory struct {
 	grantedEpoch, servedEpoch int64
 	// lostPower says that the machine has had a power cut. With flush.messages=1 that is no damage, but can take a log without records.
 	lostPower bool
-	// torn has the first offset that a power cut took from each log, until a node has recovered that log.
-	torn map[*history]int64
-	// tornMirrors says that the power cut came before a cutover. Mirror partitions have no history then, so torn lacks them.
-	tornMirrors bool
-	snapshot    *snapshot
+	// torn has the logs of which a power cut has taken a tail, until a node has recovered them.
+	torn     map[*history]tornLog
+	snapshot *snapshot
 	// unmounted is a log directory whose disk is not mounted, or "".
 	unmounted string
 }
@@ -51,6 +47,9 @@ type snapshot struct {
 // accountedFor tells whether the ranks of the machine's replicas take all damage into account.
 func (d *diskHistory) accountedFor() bool { return d.accounted == len(d.damages) }
 
+// hasLostFiles tells whether the machine has suffered more than power cuts since the cluster last settled.
+func (d *diskHistory) hasLostFiles() bool { return d.fileLosses > d.settledFileLosses }
+
 // lastDamage explains a finding.
 func (d *diskHistory) lastDamage() string {
 	if len(d.damages) == 0 {
@@ -59,17 +58,17 @@ func (d *diskHistory) lastDamage() string {
 	return " (after " + d.damages[len(d.damages)-1] + ")"
 }
 
-const powerCut = "a power cut"
-
 func (m *machine) damage(what string) {
 	m.s.tracef("%v suffers %s", m, what)
-	m.damages = append(m.damages, what)
+	if m.damages = append(m.damages, what); what != powerCut {
+		m.fileLosses++
+	}
 }
 
 // forgetDiskFaults ends their excuses when the cluster has recovered.
 func (c *cluster) forgetDiskFaults() {
 	for _, m := range c.machines {
-		m.outdated = false
+		m.outdated, m.settledFileLosses = false, m.fileLosses
 		m.settledDamages, m.hadDiskErrors = len(m.damages), m.hadDiskErrors && (!m.serves() || len(m.life.offlineDirs) > 0)
 	}
 }
@@ -114,7 +113,7 @@ func (m *machine) loseLogs() {
 
 // mayTakeSnapshot sometimes copies the disks, whether or not the node runs.
 func (m *machine) mayTakeSnapshot() {
-	if m.unmounted == "" && len(m.torn) == 0 && !m.tornMirrors && (m.s.Lossy || m.s.Disasters) && (m.snapshot == nil || oneIn(3)) {
+	if m.unmounted == "" && len(m.torn) == 0 && (m.s.Lossy || m.s.Disasters) && (m.snapshot == nil || oneIn(3)) {
 		m.snapshot = &snapshot{m.disk.Files.KillClone(), m.grantedEpoch, slices.Clone(m.foreign)}
 	}
 }
@@ -161,67 +160,6 @@ func unmountDisk(m *machine) func() {
 	}
 }
 
-// recoveryPoints are the offsets below which the running node takes its logs for durable.
-func (m *machine) recoveryPoints() map[*history]int64 {
-	points := map[*history]int64{}
-	if m.life == nil {
-		return points
-	}
-	for _, r := range m.life.replicas {
-		if h, _ := m.cluster.historyOf(r.id); h != nil && r.log.Load() != nil && r.log.Load().Err() == nil && r.isPresent() {
-			points[h] = r.log.Load().RecoveryPoint()
-		}
-	}
-	return points
-}
-
-// losePower tears what was not synced, and notes how much of each log is left. That must be all below its recovery point.
-func (m *machine) losePower(recoveryPoints map[*history]int64) {
-	before, starts := map[*history][]protocol.Batch{}, map[*history]int64{}
-	for h := range m.cluster.eachPartition {
-		before[h], starts[h] = h.filesAt(m).wholeBatches(), h.filesAt(m).start()
-	}
-	m.lostPower = true
-	if m.disk.LosePower(); !m.s.Flush {
-		m.damage(powerCut)
-	}
-	if m.torn == nil {
-		m.torn = map[*history]int64{}
-	}
-	if link := m.cluster.image().Link(); link != nil && link.State != metadata.LinkOwn {
-		m.tornMirrors = true
-	}
-	for h := range m.cluster.eachPartition {
-		left := map[judge.Span]bool{} // a torn sector may have changed a base offset, which no CRC covers
-		for _, b := range h.filesAt(m).wholeBatches() {
-			left[spanOf(b)] = true
-		}
-		i := slices.IndexFunc(before[h], func(b protocol.Batch) bool { return !left[spanOf(b)] })
-		if i < 0 {
-			continue
-		}
-		first := before[h][i].BaseOffset()
-		if first < recoveryPoints[h] {
-			m.s.failf("P20 lost on disk: a power cut took offset %d of %v from %v, below the recovery point %d", first, h, m, recoveryPoints[h])
-		}
-		if first = starts[h]; i > 0 { // compaction may have left a gap before that batch
-			first = before[h][i-1].LastOffset() + 1
-		}
-		if earlier, torn := m.torn[h]; !torn || first < earlier {
-			m.torn[h] = first
-		}
-	}
-}
-
-// forgetTorn is called when a node has recovered its logs, except for those in offline directories.
-func (m *machine) forgetTorn() {
-	maps.DeleteFunc(m.torn, func(h *history, _ int64) bool {
-		names := h.filesAt(m).segments()
-		return len(names) == 0 || !slices.Contains(m.life.offlineDirs, path.Dir(path.Dir(names[0])))
-	})
-	m.tornMirrors = false
-}
-
 // noteStoredLogs is called before a node starts. It returns the judge of the start, which must keep all committed records that
 // the disks had.
 func (m *machine) noteStoredLogs() (judgeRecovery func()) {
@@ -232,7 +170,7 @@ func (m *machine) noteStoredLogs() (judgeRecovery func()) {
 	}
 	var had []storedLog
 	for h, state := range m.cluster.eachPartition {
-		if slices.Contains(state.Replicas, m.id) && !m.tornMirrors {
+		if slices.Contains(state.Replicas, m.id) {
 			had = append(had, storedLog{h, h.filesAt(m).agreed(h.End), h.losses, h.dropped})
 		}
 	}

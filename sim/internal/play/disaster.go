@@ -21,7 +21,8 @@ type disaster struct {
 	began time.Time
 	// emptied are the machines that have lost whole disks.
 	emptied []*machine
-	// unregistered is nil unless the operator has asked to unregister a broker.
+	// unregisters says that the operator has asked to unregister a broker. That is unregistered until the metadata shows the outcome.
+	unregisters  bool
 	unregistered *machine
 	// unclean has the topics of each unclean election that the operator has asked for. nil stands for all topics.
 	unclean [][]kmsg.ElectLeadersRequestTopic
@@ -264,7 +265,7 @@ func (c *cluster) runningBroker() int32 {
 
 // unregister is rejected where the broker has the only replica with a rank.
 func (s *simulation) unregister(m *machine) {
-	s.disaster.unregistered = m
+	s.disaster.unregisters, s.disaster.unregistered = true, m
 	if s.askToUnregister(m); s.image().Broker(m.id) == nil {
 		s.disaster.unregistered = nil // the judge can go by the metadata
 	}
@@ -310,7 +311,7 @@ func (c *cluster) judgeLeaders(absent *machine) error {
 		}
 		hasLog := func(id int32) bool { return h.filesAt(c.machine(id)).exists() }
 		ranked := slices.Concat(state.ELR, state.LastKnownELR)
-		if !slices.Contains(ranked, absent.id) && slices.ContainsFunc(ranked, hasLog) && c.recoveryTimeout < serviceBound {
+		if !slices.Contains(ranked, absent.id) && slices.ContainsFunc(ranked, hasLog) && c.sim.RecoveryTimeout < serviceBound {
 			return fmt.Errorf("%v waits for %v, which has no rank, for longer than the timeout: %+v", h, absent, *state)
 		}
 	}

@@ -51,7 +51,7 @@ var faults = []fault{
 	{"kill", everywhere, losesNothing, (*machine).kill},
 	{"stop", everywhere, losesNothing, func(m *machine) func() { return maintenance()(m) }},
 	{"pause", everywhere, losesNothing, pause},
-	{"power-cut", everywhere, losesUnsynced, cutPower},
+	{"power-cut", everywhere, losesUnsynced, cutPowerOnceOrTwice},
 	{"lost-files", everywhere, losesFiles, loseFiles},
 	{"cluster-stop", stops, losesNothing, func(m *machine) func() { return m.cluster.stopAll(maintenance()) }},
 	{"cluster-stop-and-lost-files", stops, losesFiles, stopClusterAndLoseFiles},
@@ -107,14 +107,6 @@ func pause(m *machine) func() {
 	return m.life.process.Pause()
 }
 
-// cutPower closes no connection. The others hear nothing until the machine is back.
-func cutPower(m *machine) func() {
-	flushed := m.recoveryPoints()
-	end := inTurn(m.s.separate(m.host, m.s.network.Hosts()...), m.end((*world.Process).Vanish))
-	m.losePower(flushed)
-	return end
-}
-
 func loseFiles(m *machine) func() {
 	restart, _ := m.stop()
 	m.suffer(pick(mishaps...))
@@ -156,15 +148,20 @@ func stopClusterAndLoseFiles(m *machine) func() {
 	return restart
 }
 
-// crashCluster kills all nodes at once. Where every record is synced, and in some disasters, they lose power.
+// crashCluster ends all nodes at once. Mostly they lose power, if that must lose nothing or in a disaster.
 func crashCluster(at *machine) func() {
-	crash := (*machine).kill
-	if at.s.Flush || at.cluster.disaster != nil && oneIn(2) {
-		crash = cutPower
+	all := at.cluster.machines
+	if at.s.bearsPowerCuts() && !oneIn(4) || at.cluster.disaster != nil && oneIn(2) {
+		at.s.count("power cuts of all nodes with %s", at.s.syncing())
+		return inTurn(endTogether(all, cutPower), func() { mayLosePowerAgain(all...) })
 	}
+	return endTogether(all, (*machine).kill)
+}
+
+func endTogether(machines []*machine, end func(*machine) func()) (restart func()) {
 	var restarts []func()
-	for _, m := range at.cluster.machines {
-		restarts = append(restarts, crash(m))
+	for _, m := range machines {
+		restarts = append(restarts, end(m))
 	}
 	return inTurn(restarts...)
 }

@@ -39,7 +39,7 @@ func (m *migration) mayMoveGroup() {
 	s.settle()
 }
 
-// moveGroupAmidStrike repeats the command until it succeeds. In half of the moves, nodes of the follower are killed meanwhile.
+// moveGroupAmidStrike repeats the command until it succeeds. In half of the moves, nodes of the follower are killed or lose power meanwhile.
 func (m *migration) moveGroupAmidStrike(request follow.MoveGroupRequest) {
 	move := func() error {
 		_, err := command(m, func(ctx context.Context, f *follow.Service) (*follow.GroupMove, error) {
@@ -53,7 +53,7 @@ func (m *migration) moveGroupAmidStrike(request follow.MoveGroupRequest) {
 	request.DryRun = false
 	var striking sync.WaitGroup
 	if oneIn(2) {
-		st := pick(slices.DeleteFunc(slices.Clone(strikes), func(st strike) bool { return st.byPower })...)
+		st := pick(slices.DeleteFunc(slices.Clone(strikes), func(st strike) bool { return st.byPower && m.s.commitsUnsynced() })...)
 		striking.Go(func() {
 			world.Sleep(world.UpTo(40 * m.s.Latency))
 			m.bringDown(st, st.choose(m))

@@ -81,7 +81,7 @@ func (m *migration) node(id int32) []*machine {
 
 // bears tells whether the guarantees cover a strike.
 func (m *migration) bears(st strike, state metadata.LinkState, alone bool) bool {
-	return !st.byPower || m.s.Flush || alone && (m.hasOnlyCopies(state) || m.s.Lossy && st.victim != "all power")
+	return !st.byPower || m.s.bearsPowerCuts() || alone && (!m.s.commitsUnsynced() || m.hasOnlyCopies(state) || m.s.Lossy && st.victim != "all power")
 }
 
 // hasOnlyCopies tells whether the source has all that the follower may lose. That ends when the shadows are frozen, and
@@ -92,7 +92,7 @@ func (m *migration) hasOnlyCopies(state metadata.LinkState) bool {
 	return copying && !groupsMoved && !m.s.Link.SourceDies
 }
 
-// mayLoseCopiedOffsets tells whether a topic has the follower's offsets of groups, right after a power cut of all its nodes.
+// mayLoseCopiedOffsets tells whether a topic has the follower's offsets of groups, right after all its nodes have lost their cached writes.
 func (c *cluster) mayLoseCopiedOffsets(t *metadata.Topic) bool {
 	m := c.sim.migration
 	hasOffsets := t.Name == metadata.OffsetsTopic || t.Name == metadata.ShareStateTopic
@@ -151,12 +151,9 @@ func (m *migration) bringDown(st strike, victims []*machine) {
 	down := (*machine).kill
 	if st.byPower {
 		down = cutPower
-		m.lostUnsynced = !m.s.Flush && len(victims) == len(m.follower.machines)
+		m.lostUnsynced = m.s.commitsUnsynced() && len(victims) == len(m.follower.machines)
 	}
-	var restarts []func()
-	for _, at := range victims {
-		restarts = append(restarts, down(at))
-	}
+	restart := endTogether(victims, down)
 	world.Sleep(world.UpTo(pick(time.Second, 20*time.Second)))
-	inTurn(restarts...)()
+	restart()
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
-// judgeComparison judges an election by log comparison. A leader that lacks committed records is permitted only in a disaster,
-// and only if no replica has them that docs/internals/elections.md promises to ask.
+// judgeComparison judges an election by log comparison. A leader that lacks committed records is permitted only in a disaster
+// with more than power cuts, and only if no replica has them that docs/internals/elections.md promises to ask.
 func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *metadata.Partition) {
 	leader := c.machine(next.Leader)
 	if !excuse.Check("P3 elections lose nothing").Unless("unknown damage", !leader.accountedFor()).Applies() {
@@ -30,7 +30,7 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 	if h.Start == h.End {
 		finding += ", while all records had expired"
 	}
-	if c.disaster == nil {
+	if c.disaster == nil || !c.hasGivenUpSafety(t, old) {
 		c.sim.failf("%s", finding)
 	}
 	where, diverges := c.betterLog(h, old, leader, kept), h.filesAt(leader).read().End > kept
@@ -40,6 +40,15 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 	kept = max(h.AgreedBelowStart(h.filesAt(leader).read(), kept), min(kept, h.inBucket))
 	h.Lose(kept)
 	c.permitLoss(h, t, kept)
+}
+
+// hasGivenUpSafety tells whether a disaster has had one of the documented causes of a loss. Power cuts are none.
+func (c *cluster) hasGivenUpSafety(t *metadata.Topic, old *metadata.Partition) bool {
+	isAway := func(id int32) bool { return !c.machine(id).isUp() }
+	timedOut := time.Since(c.disaster.began) >= c.sim.RecoveryTimeout && slices.ContainsFunc(old.Replicas, isAway)
+	return !excuse.Check("P3 power cuts lose nothing").Unless("write caching", c.sim.commitsUnsynced()).
+		Unless("lost files", slices.ContainsFunc(c.brokers(), (*machine).hasLostFiles)).Unless("unclean election", c.mayBeUnclean(t)).
+		Unless("unregistered broker", c.disaster.unregisters).Unless("absent replica", timedOut).Fails(true)
 }
 
 func (c *cluster) mayBeUnclean(t *metadata.Topic) bool {
@@ -55,7 +64,7 @@ func (c *cluster) betterLog(h *history, old *metadata.Partition, leader *machine
 	// The limits of the promise need uncommitted records of another leader.
 	diverges := files.read().End > kept
 	ranked := slices.Concat(old.ISR, old.ELR, old.LastKnownELR)
-	awaited := time.Since(c.disaster.began) < c.recoveryTimeout
+	awaited := time.Since(c.disaster.began) < c.sim.RecoveryTimeout
 	for _, id := range old.Replicas {
 		m := c.machine(id)
 		if c.image().Broker(id) == nil || c.disaster.unregistered == m {

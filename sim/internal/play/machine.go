@@ -120,8 +120,11 @@ func (m *machine) settings() []string {
 	const key = "unclean.recovery.timeout.ms"
 	lines := slices.DeleteFunc(m.s.properties(m), func(line string) bool { return strings.HasPrefix(line, key+"=") })
 	if m.release == today {
-		lines = append(lines, setting(key, millis(m.cluster.recoveryTimeout)))
+		lines = append(lines, setting(key, millis(m.s.RecoveryTimeout)))
 		lines = append(lines, m.s.balancerSettings()...)
+		if m.s.WriteCaching {
+			lines = append(lines, "log.write.caching=true")
+		}
 	}
 	return lines
 }

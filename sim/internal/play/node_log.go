@@ -35,7 +35,7 @@ func (m *machine) Write(line []byte) (int, error) {
 		Unless("metadata store", says(`"message":"metadata store"`)).Unless("tiny buffer", says("too small for the keys of one batch")).
 		Unless("bucket fault", s.bucket != nil && s.bucket.hadFaults && says("bucket", "restore point")).
 		Unless("unflushed replica", (c.disaster != nil || m.lostPower) && says("has a -stray directory of the partition")).
-		Unless("disk errors", m.hadDiskErrors).Unless("damaged disk", len(m.damages) > m.settledDamages).
+		Unless("disk errors", m.hadDiskErrors).Unless("damaged disk", m.hasLostFiles() || s.commitsUnsynced() && len(m.damages) > m.settledDamages).
 		Unless("loss", s.era > 0 && (c.disaster != nil || says("bucket", "tier"))).Fails(says(`"level":"error"`))
 	repaired := excuse.Check("no transaction needs a repair").Unless("link or upgrade", !s.keepsLedger()).
 		Unless("no receipts", s.OldFeatures && c.electedUnproven && says("has lost its newest records")).

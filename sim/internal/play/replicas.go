@@ -79,6 +79,9 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 	if stored.End != r.end || log.HighWatermark() != r.end {
 		return r, fmt.Errorf("the log ends at %d, its files at %d, and the high watermark is %d", r.end, stored.End, log.HighWatermark())
 	}
+	if *r.live.leader == m.id && !m.s.WriteCaching && log.Durable() < r.end {
+		return r, fmt.Errorf("the leader has synced only up to offset %d of %d", log.Durable(), r.end)
+	}
 	epochs := excuse.Check("C2 epochs keep a batch").Unless("old compaction", !m.cluster.compactsByRules())
 	if err := epochs.Filter(h.EpochsBegin(stored, r.start)); err != nil {
 		return r, err
@@ -124,6 +127,9 @@ func (r replicaState) judgeView(h *history) error {
 		if wanted := c.topicSetting(t, key); wanted != "" && wanted != fmt.Sprint(applied) {
 			return fmt.Errorf("rule 10: %s is %s, and the broker believes %v", key, wanted, applied)
 		}
+	}
+	if s := c.sim; cfg.WriteCaching != s.WriteCaching || s.Flush && cfg.FlushMessages != 1 {
+		return fmt.Errorf("rule 10: the seed runs with %s, and the broker believes %+v", s.syncing(), cfg)
 	}
 	if policy := t.Configs["cleanup.policy"]; cfg.Compact != strings.Contains(policy, "compact") && t.Link == "" {
 		return fmt.Errorf("rule 10: cleanup.policy is %q, and the broker believes %+v", policy, cfg)

@@ -17,6 +17,8 @@ const (
 	replicaLag     = 10 * time.Second
 	memberSession  = 10 * time.Second
 	memberBeat     = 2 * time.Second
+
+	defaultRecoveryTimeout = 5 * time.Minute
 )
 
 const timestampsAhead = "log.message.timestamp.after.max.ms"
@@ -35,8 +37,10 @@ type scenario struct {
 	// Stalls says that some messages are late even without a fault.
 	Stalls bool
 	MinISR int
-	// Flush syncs every record, so that a power cut loses nothing.
-	Flush bool
+	// By default a leader syncs its records before it commits them. With WriteCaching it does not. With Flush every replica does.
+	WriteCaching, Flush bool
+	// RecoveryTimeout is unclean.recovery.timeout.ms.
+	RecoveryTimeout time.Duration
 	// Lossy permits faults that lose a broker's data. All topics are replicated then.
 	Lossy bool
 	// Disasters permits episodes in which several faults lose data at once.
@@ -70,7 +74,8 @@ func drawScenario(f *focus, follows, withBucket, withZones bool) scenario {
 	sc := scenario{
 		Focus:   f,
 		Brokers: pick(3, 3, 3, 4, 5), Controllers: pick(0, 0, 1, 2), LogDirs: []string{"/a", "/b"}[:pick(1, 2)],
-		MinISR: pick(1, 2, 2), Flush: oneIn(4), Unclean: oneIn(6), WithoutELR: oneIn(4), OldFeatures: oneIn(6), Stalls: oneIn(2),
+		MinISR: pick(1, 2, 2), Unclean: oneIn(6), WithoutELR: oneIn(4), OldFeatures: oneIn(6), Stalls: oneIn(2),
+		WriteCaching: oneIn(5), Flush: oneIn(6), RecoveryTimeout: pick(20*time.Second, defaultRecoveryTimeout, defaultRecoveryTimeout, defaultRecoveryTimeout),
 		OffsetsRetention:   pick(time.Minute, 168*time.Hour),
 		Tiny:               thresholds.Draw(pick(0, 0.1, 0.3, 0.6), f.thresholds...),
 		ControllerSettings: pick(nil, []string{"min.insync.replicas=2", "default.replication.factor=3"}),
@@ -96,6 +101,9 @@ func drawScenario(f *focus, follows, withBucket, withZones bool) scenario {
 	sc.Lossy = sc.MinISR > 1 && !sc.WithoutELR && !sc.Unclean && !oneIn(3)
 	for _, f := range some(slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return sc.loses(f) && !sc.Lossy })) {
 		sc.Faults = append(sc.Faults, f.name)
+	}
+	if sc.bearsPowerCuts() && !slices.Contains(sc.Faults, clusterCrash.name) && oneIn(2) {
+		sc.Faults = append(sc.Faults, clusterCrash.name)
 	}
 	if sc.Bucket != nil && !slices.Contains(sc.Faults, bucketFaults.name) {
 		sc.Faults = append(sc.Faults, bucketFaults.name)
@@ -161,7 +169,29 @@ func (sc *scenario) untilDeadline() time.Duration {
 
 // loses tells whether a fault may take acknowledged records from a broker.
 func (sc *scenario) loses(f fault) bool {
-	return f.loss == losesFiles || f.loss == losesUnsynced && !sc.Flush
+	return f.loss == losesFiles || f.loss == losesUnsynced && !sc.bearsPowerCuts()
+}
+
+// commitsUnsynced tells whether a committed record may be on no disk at all. The former release always cached its writes.
+func (sc *scenario) commitsUnsynced() bool {
+	return !sc.Flush && (sc.WriteCaching || formerRelease != nil)
+}
+
+// bearsPowerCuts tells whether power cuts must lose nothing, however they overlap with other faults. If only the leader has synced a
+// record, the election has to wait for that broker, and a fault may last longer than a short timeout.
+func (sc *scenario) bearsPowerCuts() bool {
+	return sc.Flush || !sc.commitsUnsynced() && sc.RecoveryTimeout == defaultRecoveryTimeout
+}
+
+// syncing names the setting that decides who syncs.
+func (sc *scenario) syncing() string {
+	switch {
+	case sc.Flush:
+		return "flush.messages=1"
+	case sc.commitsUnsynced():
+		return "write.caching=true"
+	}
+	return "the default"
 }
 
 // properties is the configuration file of a machine.
@@ -170,6 +200,9 @@ func (sc *scenario) properties(m *machine) []string {
 		setting("node.id", m.id), setting("log.dirs", strings.Join(sc.LogDirs, ",")), "metadata.store=memory",
 		"http.address=", "schema.registry.address=", setting("broker.session.timeout.ms", millis(sessionTimeout)),
 		setting("unclean.leader.election.enable", sc.Unclean),
+	}
+	if slices.Contains(sc.Chores, "manage-access") {
+		lines = append(lines, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	}
 	forClients, forNodes := "PLAINTEXT://"+m.address(), fmt.Sprintf("CONTROLLER://%s:9093", m.host.IP)
 	switch {
@@ -185,9 +218,6 @@ func (sc *scenario) properties(m *machine) []string {
 	minISR := sc.MinISR
 	if sc.minISRsDiffer() {
 		minISR = pick(1, 2)
-	}
-	if slices.Contains(sc.Chores, "manage-access") {
-		lines = append(lines, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	}
 	if sc.HardMemoryLimit > 0 { // see limitMemory
 		lines = append(lines, "replica.fetch.max.bytes=1048576", "replica.fetch.response.max.bytes=10485760")

@@ -116,7 +116,22 @@ func baseOffsetOf(segment string) (int64, error) {
 	return strconv.ParseInt(strings.TrimSuffix(path.Base(segment), ".log"), 10, 64)
 }
 
-func (r *replicaFiles) read() judge.Stored { return r.readSegments(r.segments()) }
+// logDir is "" if the machine has no log of the partition.
+func (r *replicaFiles) logDir() string {
+	if names := r.segments(); len(names) > 0 {
+		return path.Dir(path.Dir(names[0]))
+	}
+	return ""
+}
+
+// read returns the log, and after a power cut what a start has to make of it.
+func (r *replicaFiles) read() judge.Stored {
+	names := r.segments()
+	if t, torn := r.m.torn[r.h]; torn && len(names) > 0 {
+		return t.recovered(r.readSegments(names))
+	}
+	return r.readSegments(names)
+}
 
 func (r *replicaFiles) readSegments(names []string) (log judge.Stored) {
 	for _, name := range names {
@@ -212,10 +227,7 @@ func (r *replicaFiles) agreed(limit int64) int64 {
 
 func (r *replicaFiles) agreedOnDisk(limit int64) int64 {
 	limit = min(limit, r.h.End)
-	if intact, torn := r.m.torn[r.h]; torn {
-		limit = min(limit, intact)
-	}
-	if limit == 0 || r.h.Agreed(r.readRange(limit-1, limit), limit) == limit {
+	if _, torn := r.m.torn[r.h]; limit == 0 || !torn && r.h.Agreed(r.readRange(limit-1, limit), limit) == limit {
 		return limit
 	}
 	return r.h.Agreed(r.read(), limit)

@@ -76,6 +76,12 @@ func (s *simulation) roll() {
 		s.tracef("UPGRADE %v gets %s", step.machine, step.release.name)
 		step.machine.release = step.release
 		restart, _ := step.machine.stop()
+		if step.release != today && s.bearsPowerCuts() && step.machine.hasJournal() {
+			// The former release ignores the journal, so a power cut could take synced records. The operator tries again after a start.
+			step.machine.release = today
+			restart()
+			return
+		}
 		world.Sleep(world.UpTo(5 * time.Second))
 		restart()
 		s.rollout = slices.Delete(s.rollout, 0, 1)

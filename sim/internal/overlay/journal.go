@@ -1,0 +1,26 @@
+package overlay
+
+const (
+	journalDoc = "docs/internals/storage.md"
+	lostOnDisk = "^P20 lost on disk"
+)
+
+// Journal each take away a step by which a committed record becomes durable, or stays so.
+var Journal = []Fault{
+	{"round-is-not-synced", journalDoc, lostOnDisk, "", []edit{
+		{"storage/journal_file.go", "if err := f.file.Sync(); err != nil {", "if PLANTED { f.end = end; return nil }; if err := f.file.Sync(); err != nil {"},
+	}},
+	{"file-is-released-without-a-flush", journalDoc, lostOnDisk, "", []edit{after("storage", "func (j *journal) flush(journaled []journaledLog) error {", "return nil")}},
+	{"truncation-writes-no-entry", journalDoc, "^P20 journal", "", []edit{after("storage", "func (j *journal) hasRecordsFrom(key noteKey, offset int64) bool {", "return false")}},
+	{"journal-is-not-replayed", journalDoc, lostOnDisk, "", []edit{after("storage", "func (l *Log) replayJournal(batches []journaledBatch) error {", "return nil")}},
+	{"start-removes-journal-without-a-flush", journalDoc, lostOnDisk + "|^P3 lost-write", "", []edit{
+		after("storage", "func (j *journal) endReplay(batches journaledBatches, loaded []*Log) error {", "return j.remove()"),
+	}},
+	{"commit-does-not-wait-for-the-sync", journalDoc, "^P20 not on disk", "", []edit{
+		{"replication/durable.go", "return min(durable, l.logEnd)", "if PLANTED { return l.logEnd }; return min(durable, l.logEnd)"},
+	}},
+	{"new-leader-does-not-sync", journalDoc, "the leader has synced only|^P3 lost-write", "", []edit{
+		after("replication", "func (l *leadership) committableEnd() int64 {", "if l.watermark.Load() >= l.logEnd { return l.logEnd }"),
+	}},
+	{"purge-is-not-synced", "storage/startnotes.go", "^P17 purges stay", "", []edit{after("storage", "func (l *Log) SyncStart() error {", "return nil")}},
+}

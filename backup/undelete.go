@@ -251,7 +251,11 @@ func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name str
 		return u, fmt.Errorf("the restore point lacks the records of %s, because remote.backup.enable was not set", old.Name)
 	}
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	replicas, problem := metadata.Place(img.Brokers(), len(old.Partitions), min(replicationFactor(old), len(img.Brokers())), random)
+	factor := min(replicationFactor(old), len(img.Brokers()))
+	if u.DefaultFactor = old.DefaultFactor; u.DefaultFactor {
+		factor = img.DefaultFactor(name)
+	}
+	replicas, problem := metadata.Place(img.Brokers(), len(old.Partitions), factor, random)
 	if problem != "" {
 		return u, errors.New(problem)
 	}

@@ -1,5 +1,5 @@
 // Package balancer moves replicas: off brokers that are drained or lost, off disks that fill, and onto new brokers. It also
-// changes replication factors (factor.go).
+// changes replication factors (factor.go), and adds the replicas that topics lack because the cluster was smaller (completion.go).
 //
 // Every node that can be the controller runs one Balancer.Run, and so knows since when brokers are up or down. Only the active
 // controller collects sizes, plans (package metadata/balance), and begins and cancels moves. What it decides is in the pure
@@ -21,7 +21,7 @@
 //
 // The brokers measure their disks for each plan, and report them every busyInterval while moves are running or planned.
 //
-// Each broker also runs Local, which tends its own log directories, and Completer, which adds replicas to internal topics.
+// Each broker also runs Local, which tends its own log directories.
 package balancer
 
 import (
@@ -47,6 +47,7 @@ type Cluster interface {
 	Incarnation() metadata.ID
 	Move(ctx context.Context, moves []metadata.Move) ([]metadata.PartitionResult, error)
 	Unpin(ctx context.Context, topic string) (metadata.Outcome, error)
+	FixFactors(ctx context.Context, topics []metadata.ID) error
 	Remember(ctx context.Context, m metadata.BalancerMemory) error
 	AlterConfigs(ctx context.Context, alterations []metadata.ConfigAlteration, validateOnly bool) []metadata.ConfigResult
 }
@@ -57,8 +58,6 @@ type Options struct {
 	Config  *config.Values
 	Cluster Cluster
 	Calls   *rpc.Router
-	// SchemasTopic is that of Completer.
-	SchemasTopic string
 	// Report describes this broker. It is nil on a node that is only a controller.
 	Report func(ReportRequest) Report
 	// Throttles counts the bytes of moves. It is nil on a node that is only a controller.
@@ -195,6 +194,7 @@ func (b *Balancer) step(ctx context.Context) (due time.Time) {
 		return time.Time{}
 	}
 	due = earliest(due, b.move(ctx))
+	due = earliest(due, b.fitMinISRs(ctx))
 	due = earliest(due, b.testLinks(ctx))
 	return earliest(due, b.warnOfDifferences(time.Now()))
 }
@@ -206,7 +206,7 @@ func (b *Balancer) move(ctx context.Context) (due time.Time) {
 	}
 	if !b.permits.plans && len(b.history.moves) == 0 {
 		b.noteRest()
-		return time.Time{}
+		return b.permits.until
 	}
 	if time.Since(b.reports.at) >= b.reportInterval() {
 		b.refresh(ctx, false)

@@ -67,7 +67,7 @@ func movesToCancel(h *history, s *brokerReports, p permits, now time.Time) (canc
 // whyCancel checks again what a move needed to start. The next plan chooses another target.
 func (in *inspection) whyCancel(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition) cancellation {
 	move := in.moves[id]
-	if why := in.whyUnwanted(id, part, move); why != "" {
+	if why := in.whyUnwanted(id, t, part, move); why != "" {
 		return cancellation{why: why}
 	}
 	flaws := make([]flaw, len(move.joining))
@@ -128,7 +128,7 @@ func (in *inspection) getsNothing(id metadata.PartitionID, t *metadata.Topic, pa
 	})
 }
 
-func (in *inspection) whyUnwanted(id metadata.PartitionID, part *metadata.Partition, move *running) string {
+func (in *inspection) whyUnwanted(id metadata.PartitionID, t *metadata.Topic, part *metadata.Partition, move *running) string {
 	img, p, mode := in.img, &in.permits, in.permits.settings.mode
 	draining := slices.ContainsFunc(move.leaving, func(broker int32) bool { return isDraining(img, broker) })
 	away := slices.ContainsFunc(move.leaving, func(broker int32) bool {
@@ -143,7 +143,7 @@ func (in *inspection) whyUnwanted(id metadata.PartitionID, part *metadata.Partit
 		return "a new replica is on a broker that is being emptied"
 	case move.reason.Optional() && part.MoveWaits() && (draining || !sameBrokers(without(move.leaving, p.high), move.leaving)):
 		return "it keeps a spare copy on a broker that has to give up replicas" // a move for that reason need not wait
-	case draining, move.reason == balance.ForFactor:
+	case draining, move.reason == balance.ForFactor && (!t.DefaultFactor || isInternal(t)):
 		return ""
 	case move.reason == balance.ForDrain:
 		return "the broker is no longer being drained"

@@ -2,103 +2,111 @@ package balancer
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
+	"slices"
+	"strconv"
 	"time"
 
-	"github.com/rs/zerolog"
-
-	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
-const (
-	// stayTime is how long other brokers have to be there at most until they get
-	// replicas of the topics of coordinators: a min.insync.replicas that they took
-	// along when they left again would stop transactions.
-	stayTime = 5 * time.Minute
-	// completionPause is the time before another attempt.
-	completionPause = 5 * time.Second
-)
-
-// Completer gives the topics of coordinators the replicas that configuration asks
-// for, where there were too few brokers when they were made. That is the case in every
-// cluster that grows from one, and often where brokers start side by side with those who
-// need a coordinator.
+// Completion adds the replicas that a topic lacks because there were too few brokers when it was created. That is the case in every
+// cluster that grows from one broker, and often where brokers start side by side with their clients. This file says how many replicas
+// a partition should have. They are planned, throttled and cancelled like those of an operator's higher factor (factor.go).
 //
-// The leader of a partition decides, by its own settings. The others must have been there
-// for as long as it was without them, up to stayTime: in a new cluster that is a moment.
-// Completion does not depend on balancer.mode, and waits for enough brokers that are like the leader.
-type Completer struct {
-	NodeID  int32
-	Config  *config.Values
-	Cluster interface {
-		Image() *metadata.Image
-		Await(ctx context.Context, done func(*metadata.Image) bool) error
-		Reassign(ctx context.Context, asked []metadata.Reassignment, allowRFChange bool) ([]metadata.PartitionResult, error)
+// Internal topics are completed in every mode, by the settings of each partition's leader, which a separate controller's file lacks.
+// Topics with metadata.Topic.DefaultFactor are completed unless the mode is off. A pinned partition is left alone.
+
+const minISRKey = "min.insync.replicas"
+
+// countSettled counts the brokers that take replicas and will probably stay, because a broker that left again would take
+// min.insync.replicas along. A broker must have been up for as long as the cluster ran without it, at most for balancer.settle.ms.
+// In a cluster that is still starting, that is a moment.
+func (p *permits) countSettled(h *history, now time.Time) (settled int) {
+	for _, b := range h.img.Brokers() {
+		if since := h.broker(b.ID).since; b.Active() && !b.Cordoned && p.passed(since.Add(min(since.Sub(h.began), p.settings.minUptime)), now) {
+			settled++
+		}
 	}
-	// SchemasTopic is the topic of the schema registry.
-	SchemasTopic string
-	Log          zerolog.Logger
+	return settled
 }
 
-// Run completes topics until ctx ends.
-func (c *Completer) Run(ctx context.Context) {
-	began := time.Now()
-	due := func(img *metadata.Image) bool { return len(c.completions(img)) > 0 }
-	for c.Cluster.Await(ctx, due) == nil {
-		staying, cancel := context.WithTimeout(ctx, min(time.Since(began), stayTime))
-		err := c.Cluster.Await(staying, func(img *metadata.Image) bool { return !due(img) })
-		cancel()
-		if err == nil {
-			continue // they left
-		}
-		moves := c.completions(c.Cluster.Image())
-		if len(moves) == 0 {
+// factorOf returns the number of replicas that a partition should be raised to. It is 0, or no more than the partition has, if no
+// replica is to be added.
+func (p *permits) factorOf(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {
+	if raised := raisedTo(img, t.ID); raised > 0 || part.Pinned() {
+		return raised
+	}
+	if isInternal(t) {
+		return p.internalFactor(img, t, part)
+	}
+	if t.DefaultFactor && p.settings.mode != balance.ModeOff && presentFactor(part) < min(p.settled, metadata.FullFactor) {
+		return img.DefaultFactorAmong(p.settled, t.Name)
+	}
+	return 0
+}
+
+func (p *permits) internalFactor(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {
+	s, known := img.InternalSettings(part.Leader)[t.Name]
+	switch {
+	case !known, s.Factor > p.settled:
+		return 0
+	case s.Factor > 0:
+		return s.Factor
+	case img.IsShadow(t) && p.settled < metadata.FullFactor: // its min.insync.replicas is the source's, and may need both of two replicas
+		return 0
+	}
+	return img.DefaultFactorAmong(p.settled, t.Name)
+}
+
+func isInternal(t *metadata.Topic) bool { return t.Internal || t.Name == metadata.SchemasTopic }
+
+// completesInternalTopics says whether an internal topic lacks replicas that it can get now.
+func (p *permits) completesInternalTopics(img *metadata.Image) bool {
+	return slices.ContainsFunc(metadata.InternalTopics(), func(internal metadata.InternalTopic) bool {
+		t := img.Topic(internal.Name)
+		return t != nil && slices.ContainsFunc(t.Partitions, func(part *metadata.Partition) bool { return presentFactor(part) < p.factorOf(img, t, part) })
+	})
+}
+
+// fitMinISRs keeps the min.insync.replicas of the coordinators' topics in step with their replicas. It returns when to try again, or zero.
+func (b *Balancer) fitMinISRs(ctx context.Context) (due time.Time) {
+	for _, internal := range metadata.InternalTopics() {
+		t := b.history.img.Topic(internal.Name)
+		if t == nil || internal.MinISRKey == "" || b.history.img.IsShadow(t) {
 			continue
 		}
-		results, err := c.Cluster.Reassign(ctx, moves, true)
-		for _, r := range results {
-			err = errors.Join(err, r.Err)
+		op, needed := b.permits.minISRChange(b.history.img, t)
+		if !needed {
+			continue
 		}
-		if ctx.Err() != nil {
-			return
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		r := b.Cluster.AlterConfigs(ctx, []metadata.ConfigAlteration{{
+			Resource: metadata.ConfigResource{Type: metadata.ConfigTopic, Name: t.Name}, Ops: []metadata.ConfigOp{op},
+		}}, false)[0]
+		cancel()
+		if r.Err != nil {
+			b.Log.Warn().Err(r.Err).Str("topic", t.Name).Str("why", r.Message).Msg("cannot fit min.insync.replicas of an internal topic to its replicas")
+			due = time.Now().Add(idleInterval)
+			continue
 		}
-		level := zerolog.InfoLevel
-		if err != nil {
-			level = zerolog.WarnLevel
-		}
-		c.Log.WithLevel(level).Err(err).Int("partitions", len(moves)).Int("replicas", len(moves[0].Replicas)).Str("topic", moves[0].Topic).
-			Msg("adding replicas to an internal topic that was created when there were fewer brokers")
-		if err != nil && backoff.Sleep(ctx, completionPause) != nil {
-			return
-		}
+		b.Log.Info().Str("topic", t.Name).Msg("fitted min.insync.replicas of an internal topic to its replicas")
 	}
+	return due
 }
 
-// completions are what is to be done for the first topic that needs it.
-func (c *Completer) completions(img *metadata.Image) []metadata.Reassignment {
-	for _, t := range completedTopics(c.SchemasTopic) {
-		among := func(brokers []*metadata.Broker) []metadata.Reassignment {
-			return metadata.CompletionAmong(brokers, img.Topic(t.name), c.NodeID, c.Config.Int(t.replicas), rand.New(rand.NewPCG(uint64(c.NodeID), 0)))
-		}
-		if among(img.Brokers()) == nil {
-			continue // the usual case, which need not compare brokers
-		}
-		if moves := among(likeCoordinators(img, c.NodeID)); moves != nil {
-			return moves
-		}
+// minISRChange follows metadata.InternalSettings.OwnMinISR. The default goes as soon as a second replica is being added, and returns
+// only when each partition has one replica to spare. Any other value of the topic is an operator's, and stays.
+func (p *permits) minISRChange(img *metadata.Image, t *metadata.Topic) (_ metadata.ConfigOp, needed bool) {
+	s, known := img.InternalSettings(t.Partitions[0].Leader)[t.Name]
+	factor, inSync := 0, len(t.Partitions[0].ISR)
+	for _, part := range t.Partitions {
+		factor, inSync = max(factor, targetFactor(part)), min(inSync, len(without(part.ISR, part.Removing)))
 	}
-	return nil
-}
-
-// completedTopics lists the internal topics, each with the setting of its replication factor.
-func completedTopics(schemasTopic string) []struct{ name, replicas string } {
-	return []struct{ name, replicas string }{
-		{metadata.OffsetsTopic, "offsets.topic.replication.factor"},
-		{metadata.TransactionsTopic, "transaction.state.log.replication.factor"},
-		{metadata.ShareStateTopic, "share.coordinator.state.topic.replication.factor"},
-		{schemasTopic, "offsets.topic.replication.factor"},
+	wanted := s.OwnMinISR(factor)
+	if own, has := text.IntValue(t.Configs[minISRKey]); has {
+		return metadata.ConfigOp{Key: minISRKey, Kind: metadata.ConfigDelete}, known && wanted == 0 && own == metadata.InternalMinISR
 	}
+	return metadata.ConfigOp{Key: minISRKey, Value: new(strconv.Itoa(wanted))}, known && wanted > p.settings.minISR(t) && inSync > wanted
 }

@@ -65,17 +65,6 @@ func (h *history) withTraits(from *metadata.Broker, b balance.Broker) balance.Br
 	return b
 }
 
-// likeCoordinators returns the brokers that are like one that leads partitions of a coordinator's topic. Such a topic sets what
-// matters to it, so topic defaults are no reason to leave it with too few replicas.
-func likeCoordinators(img *metadata.Image, leader int32) []*metadata.Broker {
-	var brokers []balance.Broker
-	for _, b := range img.Brokers() {
-		brokers = append(brokers, balance.Broker{ID: b.ID, Listeners: listenersOf(b), CommonSettings: img.CommonSettings(b.ID)})
-	}
-	comparison := balance.NewLikeness(brokers, balance.Agreement{}, img.ReplicaCount)
-	return slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return !comparison.Suits(b.ID, []int32{leader}) })
-}
-
 // compareBrokers compares the brokers once for each image. The differences leave out the brokers that are down, whose files may
 // have been mended.
 func (h *history) compareBrokers() (*balance.Likeness, []balance.Difference) {

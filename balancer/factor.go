@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,7 +24,7 @@ import (
 // maxRaisedTopics keeps the stored factors within one write of the metadata.
 const maxRaisedTopics = 10_000
 
-// completion is the setting up to which a Completer adds replicas to an internal topic.
+// completion is the setting up to which replicas are added to an internal topic.
 type completion struct {
 	Setting  string `json:"setting"`
 	Replicas int    `json:"replicas"`
@@ -32,8 +33,8 @@ type completion struct {
 // ChangeFactor changes the replication factor of topics, or nothing if the response has obstacles.
 func (b *Balancer) ChangeFactor(ctx context.Context, req balance.FactorRequest) (*balance.FactorChange, error) {
 	completed := map[string]completion{}
-	for _, t := range completedTopics(b.SchemasTopic) {
-		completed[t.name] = completion{t.replicas, b.Config.Int(t.replicas)}
+	for _, t := range metadata.InternalTopics() {
+		completed[t.Name] = completion{t.FactorKey, cmp.Or(b.Config.IntIfSet(t.FactorKey), b.Cluster.Image().DefaultFactor(t.Name))}
 	}
 	r, err := b.send(ctx, command{Ask: askFactor, Factor: req, Completed: completed})
 	return r.Factor, err
@@ -72,8 +73,9 @@ func (b *Balancer) changeFactor(ctx context.Context, c command) (response, error
 	}
 	factors := map[string]int{}
 	maps.Copy(factors, img.BalancerMemory().Factors)
+	var ids []metadata.ID
 	for _, t := range topics {
-		factors[metadata.FormatID(t.ID)] = req.Replicas
+		factors[metadata.FormatID(t.ID)], ids = req.Replicas, append(ids, t.ID)
 	}
 	if factors = unreached(img, factors); len(factors) > maxRaisedTopics {
 		return response{}, rpc.Errorf(kerr.InvalidRequest, "at most %d topics can get more replicas at a time; name fewer topics", maxRaisedTopics)
@@ -92,6 +94,9 @@ func (b *Balancer) changeFactor(ctx context.Context, c command) (response, error
 	}
 	b.Log.Info().Int("topics", len(change.Topics)).Int("replication_factor", req.Replicas).Int("added", change.Added).Int("removed", change.Removed).
 		Msg("changing the replication factor")
+	if err := b.Cluster.FixFactors(ctx, ids); err != nil {
+		return response{}, fmt.Errorf("store the replication factor: %w", err)
+	}
 	change.Accepted = true
 	return response{Factor: change}, b.removeReplicas(ctx, topics, req)
 }
@@ -138,7 +143,7 @@ func (b *Balancer) checkFactor(topics map[string]*metadata.Topic, factor int, co
 		case factor < minISR:
 			why = fmt.Sprintf("min.insync.replicas is %d. Lower that setting first.", minISR)
 		case factor < old && factor < c.Replicas && c.Replicas <= staying && !p.Pinned():
-			why = fmt.Sprintf("The brokers would add the replicas again, because %s is %d. Lower that setting in their files first.", c.Setting, c.Replicas)
+			why = fmt.Sprintf("The balancer would add the replicas again, because the brokers' %s asks for %d. Lower that setting in their files first.", c.Setting, c.Replicas)
 		default:
 			permitted[name] = t
 			continue
@@ -171,9 +176,8 @@ func factorRuleProblem(img *metadata.Image, t *metadata.Topic, factor int) strin
 
 // minISROf also asks for the default of a leader, because a separate controller's file may lack the setting.
 func (b *Balancer) minISROf(t *metadata.Topic, leader int32) int {
-	const key = "min.insync.replicas"
 	minISR := b.permits.settings.minISR(t)
-	if ofLeader, ok := text.IntValue(b.history.img.TopicDefaults(leader)[key]); ok && t.Configs[key] == "" {
+	if ofLeader, ok := text.IntValue(b.history.img.TopicDefaults(leader)[minISRKey]); ok && t.Configs[minISRKey] == "" {
 		return max(minISR, ofLeader)
 	}
 	return minISR
@@ -243,11 +247,12 @@ func (b *Balancer) removeReplicas(ctx context.Context, topics map[string]*metada
 }
 
 // factorStatuses lists the topics whose replication factor is changing.
-func factorStatuses(img *metadata.Image) (changing []balance.FactorStatus) {
+func (p *permits) factorStatuses(img *metadata.Image) (changing []balance.FactorStatus) {
 	for _, t := range img.Topics() {
-		s := balance.FactorStatus{Topic: t.Name, Replicas: raisedTo(img, t.ID)}
-		for _, p := range t.Partitions {
-			if presentFactor(p) < s.Replicas || p.MoveReason == string(balance.ForFactor) {
+		s := balance.FactorStatus{Topic: t.Name}
+		for _, part := range t.Partitions {
+			factor := p.factorOf(img, t, part)
+			if s.Replicas = max(s.Replicas, factor); presentFactor(part) < factor || part.MoveReason == string(balance.ForFactor) {
 				s.PartitionsLeft++
 			}
 		}

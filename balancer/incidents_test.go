@@ -363,22 +363,6 @@ func TestALostBrokerThatMissedAChangeOfSettingsSetsNoStandard(t *testing.T) {
 	})
 }
 
-func TestInternalTopicsGrowOnlyToBrokersThatServeTheSameClients(t *testing.T) {
-	for want, odd := range oddFiles {
-		inWorld(t, 2, balance.ModeOff, func(t *testing.T, w *world) {
-			w.change(func() {
-				w.carryOut(metadata.CreateTopics(w.img, w.env, []metadata.NewTopic{{Name: metadata.OffsetsTopic, ID: w.newID(), Partitions: 2, ReplicationFactor: 1}})[0].Plan)
-			})
-			w.alter(3, odd)
-			w.start(3)
-			moves := (&Completer{NodeID: 1, Config: w.values}).completions(w.Image())
-			if onlyDefaults := strings.HasPrefix(want, "retention.ms"); moves != nil != onlyDefaults {
-				t.Errorf("%s: %v", want, moves)
-			}
-		})
-	}
-}
-
 func TestAFlappingBrokerDoesNotHoldBackTheHealingOfAnother(t *testing.T) {
 	inWorld(t, 5, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("t", 1, 1, 2, 5)

@@ -114,6 +114,8 @@ type permits struct {
 	highDirs []int32
 	// unfreed has, for high brokers, the bytes of removed replicas that may still be on their disks.
 	unfreed map[int32]int64
+	// settled is the result of countSettled.
+	settled int
 	// back are the brokers that get their healed replicas again.
 	back               []int32
 	settingsComparison *balance.Likeness
@@ -131,7 +133,8 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	img := h.img
 	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent, IgnoreDifferences: s.ignoreDifferences}}
 	p.settingsComparison, p.differences = h.compareBrokers()
-	raising := len(img.BalancerMemory().Factors) > 0
+	p.settled = p.countSettled(h, now)
+	raising := len(img.BalancerMemory().Factors) > 0 || p.completesInternalTopics(img)
 	p.plans = p.stop == "" && (raising || s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
 	}))
@@ -147,7 +150,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, p.settled, s.mode)
 	return p
 }
 

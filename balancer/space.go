@@ -28,9 +28,10 @@ func (s *brokerReports) hasSpaceToStart(img *metadata.Image, broker int32, bytes
 }
 
 // limitReason returns the reason whose limit applies to the targets of a move. A move that heals one replica and drains another has the
-// reason of healing, and the planner may have used the drain's limit for it.
-func limitReason(img *metadata.Image, reason balance.Reason, leaving []int32) balance.Reason {
-	if slices.ContainsFunc(leaving, func(id int32) bool { return isDraining(img, id) }) {
+// reason of healing, and the planner may have used the drain's limit for it. So it does for balance.Partition.Internal. t is nil if the
+// topic is gone.
+func limitReason(img *metadata.Image, t *metadata.Topic, reason balance.Reason, leaving []int32) balance.Reason {
+	if reason == balance.ForFactor && t != nil && isInternal(t) || slices.ContainsFunc(leaving, func(id int32) bool { return isDraining(img, id) }) {
 		return balance.ForDrain
 	}
 	return reason
@@ -75,7 +76,7 @@ func overfilled(h *history, s *brokerReports, highPercent int) map[replicaID]boo
 		}
 		disk := s.disks(r.broker)[id.index]
 		move := h.moves[r.PartitionID]
-		limit := disk.limit(s.highPercent(h.img, r.broker, highPercent), limitReason(h.img, move.reason, move.leaving))
+		limit := disk.limit(s.highPercent(h.img, r.broker, highPercent), limitReason(h.img, h.img.TopicByID(r.Topic), move.reason, move.leaving))
 		if over[r] = promised[id]+left(r) > disk.freeBytesBelow(limit+slackPercent); !over[r] {
 			promised[id] += left(r)
 		}

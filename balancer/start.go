@@ -110,7 +110,7 @@ func movesToStart(h *history, s *brokerReports, p permits, queue []balance.Move,
 			outdated = true
 			continue
 		}
-		joining, limit := without(m.To, m.From), limitReason(h.img, m.Reason, without(m.From, m.To))
+		joining, limit := without(m.To, m.From), limitReason(h.img, t, m.Reason, without(m.From, m.To))
 		size := m.Bytes / int64(max(len(joining), 1))
 		if !isCalm(h, part, u, joining, now) || slices.ContainsFunc(joining, func(id int32) bool {
 			return !s.hasSpaceToStart(h.img, id, loads[id].left+size, limit, p.HighPercent)
@@ -148,7 +148,7 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 	case balance.ForSpace:
 		return p.Space && !part.Pinned()
 	case balance.ForFactor:
-		return len(m.To) == raisedTo(img, t.ID)
+		return len(m.To) == p.factorOf(img, t, part)
 	case balance.ForReturn:
 		return slices.ContainsFunc(leaving, returns)
 	}
@@ -157,6 +157,9 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 
 // suits says whether a broker is like those that have a partition, or need not be.
 func (p *permits) suits(broker int32, t *metadata.Topic, replicas []int32, reason balance.Reason) bool {
+	if reason == balance.ForFactor && isInternal(t) && p.settingsComparison.SuitsInternalTopic(broker, replicas) {
+		return true
+	}
 	return p.settingsComparison.Suits(broker, replicas) || (reason == balance.ForDrain || reason == balance.ForHealing || reason == balance.ForFactor) &&
 		(p.IgnoreDifferences || slices.ContainsFunc(replicas, func(id int32) bool { return p.settingsComparison.MayReplaceInTopic(broker, id, replicas, t.Configs) }))
 }

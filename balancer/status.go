@@ -95,7 +95,7 @@ func (b *Balancer) status(now time.Time) *balance.Status {
 	s := &balance.Status{
 		Mode: p.settings.mode, Throttle: p.settings.throttle, Progress: balance.Progress{BytesDone: h.doneInAll},
 		Running: len(h.moves), Planned: len(b.plan.queue), Moves: firstOf(moves),
-		Blocked: len(b.plan.obstacles), Obstacles: firstOf(b.plan.obstacles), Differences: p.differences, Factors: factorStatuses(h.img),
+		Blocked: len(b.plan.obstacles), Obstacles: firstOf(b.plan.obstacles), Differences: p.differences, Factors: p.factorStatuses(h.img),
 	}
 	s.State, s.Waiting = b.state(now)
 	brokers := b.brokerStatuses(s, now)

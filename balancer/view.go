@@ -72,7 +72,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 	p := balance.Partition{
 		Topic: t.Name, Number: id.Partition, Size: b.reports.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
 		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)), Avoid: h.avoids(id, now),
-		TopicConfigs: t.Configs,
+		TopicConfigs: t.Configs, Internal: isInternal(t),
 	}
 	for _, broker := range from.Replicas {
 		if allowed.isLostReplica(h.img, id, from, broker) {
@@ -90,7 +90,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 	if from.Reassigning() {
 		p.Replicas = without(from.Replicas, from.Removing)
 	} else {
-		p.Factor = raisedTo(h.img, t.ID)
+		p.Factor = allowed.factorOf(h.img, t, from)
 	}
 	if from.MoveWaits() {
 		p.Moving = !slices.ContainsFunc(p.Replicas, func(broker int32) bool { return allowed.shouldLeave(h.img, id, from, broker) })

@@ -72,6 +72,8 @@ type machine struct {
 	otherDisks []Disk
 	// lags are the topics of which the broker copies nothing, so that it leaves their ISRs.
 	lags []string
+	// file has the settings of internal topics.
+	file map[string]int
 	// highDir is what the broker reports as Report.DirExcess, for all its replicas.
 	highDir int64
 	// obsolete is the size of the obsolete logs.
@@ -255,7 +257,7 @@ func (w *world) checkTargets(m metadata.Move, targets []int32) {
 	for _, id := range targets {
 		to := w.machine(id)
 		topic, _ := partitionOf(w.img, m.PartitionID)
-		if odd := to.retention != "" && topic.Configs["retention.ms"] == "" || to.lacksListener || to.lacksAuthorizer; odd && !w.values.Bool("balancer.ignore.differences") || to.degraded.All != metadata.Healthy {
+		if odd := to.retention != "" && !topic.Internal && topic.Configs["retention.ms"] == "" || to.lacksListener || to.lacksAuthorizer; odd && !w.values.Bool("balancer.ignore.differences") || to.degraded.All != metadata.Healthy {
 			w.t.Errorf("%+v goes to %+v", m, to)
 		}
 	}
@@ -268,6 +270,11 @@ func (w *world) Unpin(_ context.Context, topic string) (outcome metadata.Outcome
 		w.carryOut(plans...)
 	})
 	return outcome, nil
+}
+
+func (w *world) FixFactors(_ context.Context, topics []metadata.ID) error {
+	w.change(func() { w.carryOut(metadata.FixFactors(w.img, topics)...) })
+	return nil
 }
 
 func (w *world) Remember(_ context.Context, m metadata.BalancerMemory) error {
@@ -454,8 +461,9 @@ func (w *world) sayAlive(id int32) {
 	m := w.machine(id)
 	w.commit([]metadata.Change{metadata.Live(w.img, id, metadata.Liveness{
 		Incarnation: w.img.Broker(id).Incarnation, Ready: true, Serves: served, Degraded: m.degraded, Offline: m.offline,
-		TopicDefaults:  map[string]string{"retention.ms": cmp.Or(m.retention, "-1"), "segment.bytes": cmp.Or(m.segmentBytes, "1073741824")},
-		CommonSettings: map[string]string{"authorizer.class.name": map[bool]string{false: "set", true: "unset"}[m.lacksAuthorizer]},
+		TopicDefaults:    map[string]string{"retention.ms": cmp.Or(m.retention, "-1"), "segment.bytes": cmp.Or(m.segmentBytes, "1073741824")},
+		CommonSettings:   map[string]string{"authorizer.class.name": map[bool]string{false: "set", true: "unset"}[m.lacksAuthorizer]},
+		InternalSettings: metadata.ReadInternalSettings(func(key string) int { return m.file[key] }),
 	}, 0)})
 }
 

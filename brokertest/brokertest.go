@@ -81,8 +81,7 @@ func Start(tb testing.TB, opts ...Option) *Broker {
 }
 
 // StartCluster starts a cluster of n brokers with the ids 1 to n, and stops it when the test ends. The brokers
-// have the same defaults as with Start, so topics have replication factor 1 unless you create them with more
-// replicas or pass With("default.replication.factor", "3").
+// have the same defaults as with Start, so a topic gets three replicas, or one on each of fewer brokers.
 func StartCluster(tb testing.TB, n int, opts ...Option) []*Broker {
 	tb.Helper()
 	return startAll(tb, n, opts)

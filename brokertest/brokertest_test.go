@@ -100,7 +100,7 @@ func TestHundredsInParallel(t *testing.T) {
 // is committed everywhere, and what was acknowledged is there without any one.
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	brokers := brokertest.StartCluster(t, 3, brokertest.With("default.replication.factor", "3"),
+	brokers := brokertest.StartCluster(t, 3,
 		brokertest.With("min.insync.replicas", "2"), brokertest.With("num.partitions", "6"),
 		brokertest.With("offsets.topic.num.partitions", "3"), brokertest.With("transaction.state.log.num.partitions", "3"))
 	var seeds []string

@@ -80,7 +80,7 @@ func TestFencedProducer(t *testing.T) {
 // TestLeaderMoves has the leader change between two records.
 func TestLeaderMoves(t *testing.T) {
 	t.Parallel()
-	brokers := brokertest.StartCluster(t, 3, brokertest.With("default.replication.factor", "3"))
+	brokers := brokertest.StartCluster(t, 3)
 	b := brokers[0]
 	b.CreateTopic("orders", 1)
 	c, ctx := client(t, b), soon(t)

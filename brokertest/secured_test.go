@@ -21,7 +21,7 @@ import (
 func TestSecuredCluster(t *testing.T) {
 	t.Parallel()
 	brokers := brokertest.StartCluster(t, 2, brokertest.WithTLS(), brokertest.WithUser("alice", `se"cret`), brokertest.WithUser("admin", "other"),
-		brokertest.WithACLs("admin"), brokertest.With("default.replication.factor", "2"))
+		brokertest.WithACLs("admin"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	connect := func(b *brokertest.Broker, m sasl.Mechanism) *kgo.Client {

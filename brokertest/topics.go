@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateTopic creates a topic with the replication factor default.replication.factor. Each setting is a topic
+// CreateTopic creates a topic with the default replication factor. Each setting is a topic
 // setting in the form "cleanup.policy=compact".
 func (b *Broker) CreateTopic(name string, partitions int, settings ...string) {
 	if b.tb != nil {

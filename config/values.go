@@ -109,6 +109,14 @@ func (v *Values) Int(name string) int {
 	return int(v.get(name, TypeInt, TypeShort).num)
 }
 
+// IntIfSet is Int, but returns 0 in place of the default.
+func (v *Values) IntIfSet(name string) int {
+	if !v.IsSet(name) {
+		return 0
+	}
+	return v.Int(name)
+}
+
 // Int32 returns an INT or SHORT value; null is 0.
 func (v *Values) Int32(name string) int32 {
 	return int32(v.get(name, TypeInt, TypeShort).num)

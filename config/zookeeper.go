@@ -11,7 +11,7 @@ const zooKeeperKey = "zookeeper.connect"
 // brokers that shared a ZooKeeper. Each such broker would become ready with topics of its own, and clients would reach one at random.
 func (v *Values) CheckNewCluster() error {
 	hosts := strings.FieldsFunc(v.zooKeeper.value.Raw, func(r rune) bool { return r == ',' || r == ' ' })
-	if len(hosts) < 2 || v.Int("default.replication.factor") < 2 || len(v.List(v.VotersKey())) > 0 {
+	if len(hosts) < 2 || v.IntIfSet("default.replication.factor") < 2 || len(v.List(v.VotersKey())) > 0 {
 		return nil
 	}
 	return &LineError{Origin: v.zooKeeper.origin, Key: zooKeeperKey, Err: errors.New(

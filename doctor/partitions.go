@@ -93,7 +93,7 @@ func (e *exam) checkPartitions(ctx context.Context) {
 	belowMin.report(e, diagnosis.Error, "min-isr", "Writes with acks=all fail in %s, below the minimum ISR without "+numbered("broker", belowMin.brokers), catchUp)
 	outOfSync.report(e, diagnosis.Warning, "under-replicated", "Replicas of %s are out of sync on "+numbered("broker", outOfSync.brokers), catchUp)
 	single.reportWith(e, diagnosis.Warning, "one-replica", "There is only one replica of %s, so one lost disk loses records", diagnosis.Step{
-		Text:    "Set default.replication.factor=3 for new topics. For each of these topics, run:",
+		Text:    "Remove default.replication.factor=1 from the files that have it. For each of these topics, run:",
 		Command: new(command("topic alter", "", "TOPIC --replicas 3")),
 	})
 	throttled.reportWith(e, diagnosis.Note, "balancer", "The reassignment of %s is throttled, and never ends if producers write faster than the throttle", diagnosis.Step{

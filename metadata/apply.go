@@ -433,7 +433,7 @@ func (e *editor) putTopic(kv KV) error {
 	if t.Partitions, err = e.takeStaged(id, t.Partitions, int(r.Partitions)); err != nil {
 		return &ValueError{Key: kv.Key, Revision: kv.ModRevision, Err: err}
 	}
-	t.Configs, t.StrictSinceMs = r.Configs, r.StrictSinceMs
+	t.Configs, t.StrictSinceMs, t.DefaultFactor = r.Configs, r.StrictSinceMs, r.DefaultFactor
 	t.Revision, t.Created = kv.ModRevision, kv.CreateRevision
 	e.setTopic(t)
 	return nil

@@ -171,9 +171,6 @@ func (s *script) run() {
 		}
 		_, plans := s.alterISR(p.Leader, drained)
 		s.partitions(nil, plans)
-	case "complete": // what a broker does for the partitions that it leads
-		moves := metadata.CompletionAmong(s.img.Brokers(), s.img.Topic(name), int32(s.intArg("id", 0)), s.intArg("rf", 3), s.env.Rand)
-		s.partitions(metadata.Reassign(s.img, s.env, moves, true))
 	case "unregister":
 		id := int32(s.intArg("id", 0))
 		result, plan := metadata.Unregister(s.img, id, s.d.HasArg("retried"))

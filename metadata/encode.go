@@ -28,6 +28,8 @@ type controllerRecord struct {
 	Release int `json:"release,omitempty"`
 	controllerAnnouncements
 	ACLLimits ACLLimits `json:"aclLimits,omitzero"`
+	// DefaultReplicationFactor is that of Candidate.
+	DefaultReplicationFactor int16 `json:"defaultReplicationFactor,omitempty"`
 }
 
 type controllerEpochRecord struct {
@@ -48,6 +50,8 @@ type topicRecord struct {
 	// Source may be ignored by older readers.
 	Source        SourceHistory `json:"source,omitzero"`
 	StrictSinceMs int64         `json:"strictSinceMs,omitempty"`
+	// DefaultFactor may be dropped by older writers. The topic then keeps the replicas that it has.
+	DefaultFactor bool `json:"defaultFactor,omitempty"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.
@@ -157,9 +161,10 @@ type liveRecord struct {
 	ACLLimits     ACLLimits `json:"aclLimits,omitzero"`
 	// Listener is the one at which it reaches brokers.
 	Listener string `json:"listener,omitempty"`
-	// TopicDefaults and CommonSettings are those of Liveness.
-	TopicDefaults  map[string]string `json:"topicDefaults,omitempty"`
-	CommonSettings map[string]string `json:"commonSettings,omitempty"`
+	// TopicDefaults, CommonSettings and InternalSettings are those of Liveness.
+	TopicDefaults    map[string]string           `json:"topicDefaults,omitempty"`
+	CommonSettings   map[string]string           `json:"commonSettings,omitempty"`
+	InternalSettings map[string]InternalSettings `json:"internalSettings,omitempty"`
 }
 
 type configRecord struct {

@@ -135,7 +135,7 @@ func createMirror(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 	if s.Name == OffsetsTopic {
 		epochs = append(slices.Clone(epochs), 0) // for the groups of TrialPrefix
 	}
-	replicas := min(max(s.Replicas, int(env.DefaultReplicationFactor)), len(img.Brokers()))
+	replicas := min(max(s.Replicas, int(env.DefaultReplicationFactor), 1), len(img.Brokers()))
 	if checkMirrorConfigs(env, t, r) && stageMirrorPartitions(img, env, used, t, epochs, replicas, d) {
 		d.Plan.Commit = []Change{putTopic(t, int32(len(epochs)), t.Configs, 0)}
 	}

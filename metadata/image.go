@@ -72,6 +72,8 @@ type Topic struct {
 	Source SourceHistory
 	// StrictSinceMs is a Unix time since which all new batches have had strict validation, or 0 if there is no such time.
 	StrictSinceMs int64
+	// DefaultFactor says that nobody has chosen the replication factor, so that it grows with the cluster; see Image.DefaultFactor.
+	DefaultFactor bool
 }
 
 // NoLeader is the leader of a partition that has none.

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 )
@@ -140,7 +139,7 @@ func (d *dealer) deal(taken []int32, leader *card) (best *card) {
 // the follower that has been second to this leader least.
 func (p *placer) next(rf int) []int32 {
 	leader := p.leaders[(p.first+p.placed)%len(p.leaders)]
-	ids := p.fill(append(make([]int32, 0, rf), leader.id), rf)
+	ids := p.fill(leader, rf)
 	if rf > 1 {
 		for at := 2; at < rf; at++ {
 			if c := p.cards[ids[at]]; leader.successors[c.index] < leader.successors[p.cards[ids[1]].index] && slices.Contains(p.leaders, c) {
@@ -152,10 +151,10 @@ func (p *placer) next(rf int) []int32 {
 	return ids
 }
 
-// fill returns the replicas of a partition that has the first ones. The
+// fill returns the replicas of a partition with that leader. The
 // leader's rack comes last in each round, since it has one already.
-func (p *placer) fill(taken []int32, rf int) []int32 {
-	leader := cmp.Or(p.cards[taken[0]], &card{})
+func (p *placer) fill(leader *card, rf int) []int32 {
+	taken := append(make([]int32, 0, rf), leader.id)
 	if leader.followers == nil {
 		leader.followers, leader.successors = make([]int, len(p.cards)), make([]int, len(p.cards))
 	}
@@ -176,36 +175,4 @@ func (p *placer) fill(taken []int32, rf int) []int32 {
 		}
 	}
 	return taken
-}
-
-// CompletionAmong returns the reassignments that give the wanted number of replicas to those partitions
-// of a topic that a broker leads. It returns nil if there is nothing to do, or if there are too few
-// brokers, as there were when the topic was created. Replicas that were chosen for a partition since
-// then are not overridden.
-//
-// The partitions get preferred leaders in turn, so that the first broker does not stay the
-// leader of all partitions.
-//
-// The new replicas are chosen among brokers. t may be nil.
-func CompletionAmong(brokers []*Broker, t *Topic, broker int32, replicas int, rand Rand) []Reassignment {
-	if t == nil {
-		return nil
-	}
-	var placer *placer
-	var moves []Reassignment
-	for n, p := range t.Partitions {
-		if p.Leader != broker || len(p.Replicas) >= replicas || p.Reassigned || p.Reassigning() {
-			continue
-		}
-		if placer == nil {
-			up := slices.DeleteFunc(slices.Clone(brokers), func(b *Broker) bool { return !b.Active() || b.Cordoned && b.ID != broker })
-			if len(up) < replicas {
-				return nil
-			}
-			placer = newPlacer(up, rand)
-		}
-		ids, first := placer.fill(slices.Clone(p.Replicas), replicas), n%replicas
-		moves = append(moves, Reassignment{Topic: t.Name, Partition: int32(n), Replicas: slices.Concat(ids[first:], ids[:first]), Automatic: true})
-	}
-	return moves
 }

@@ -103,7 +103,7 @@ type Env struct {
 	// Now is read only to skip schema ids, and for Topic.StrictSinceMs.
 	Now Clock
 	// DefaultPartitions and DefaultReplicationFactor serve requests that
-	// leave them open.
+	// leave them open. The factor is 0 if it is not set; see Image.DefaultFactor.
 	DefaultPartitions        int32
 	DefaultReplicationFactor int16
 	// MinInsyncReplicas and UncleanLeaderElection are the defaults of the
@@ -190,7 +190,7 @@ func putPart(id ID, n int32, p *Partition, expect int64) Change {
 func putTopic(t *Topic, partitions int32, configs map[string]string, expect int64) Change {
 	r := topicRecord{
 		V: 1, ID: textID(t.ID), Partitions: partitions, Configs: configs,
-		Link: t.Link, Gone: t.Gone, Shards: t.Shards, Unsigned: t.Unsigned,
+		Link: t.Link, Gone: t.Gone, Shards: t.Shards, Unsigned: t.Unsigned, DefaultFactor: t.DefaultFactor,
 	}
 	if t.Link != "" {
 		r.Source = t.Source

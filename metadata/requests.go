@@ -17,6 +17,8 @@ type NewTopic struct {
 	// built says that the replicas of Assignment have their logs already, so they may stay on a broker that was cordoned since.
 	// Such a topic is being undeleted, which topic rules do not prevent.
 	built bool
+	// defaultFactor becomes Topic.DefaultFactor.
+	defaultFactor bool
 }
 
 // PartitionAssignment names the replicas of one partition.

@@ -93,6 +93,10 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(kerr.InvalidConfig, problem)
 		return
 	}
+	if t.ReplicationFactor == -1 && len(t.Assignment) == 0 && env.DefaultReplicationFactor == 0 {
+		minISR := img.intConfig(&Topic{Configs: configs}, minISRKey, env.MinInsyncReplicas)
+		t.ReplicationFactor, t.defaultFactor = int16(img.writableFactor(t.Name, minISR)), true
+	}
 	replicas, ok := placeNewTopic(img, env, t, r)
 	if !ok {
 		return
@@ -101,7 +105,7 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(kerr.PolicyViolation, problem)
 		return
 	}
-	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs}
+	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs, DefaultFactor: t.defaultFactor}
 	if !t.built && !img.defaultValidation().with(configs).relaxed {
 		topic.StrictSinceMs = strictFromCreation
 	}
@@ -465,6 +469,12 @@ func placeNewPartitions(img *Image, env *Env, req NewPartitions, t *Topic, r *To
 	have := len(t.Partitions)
 	add := int(req.Count) - have
 	rf := t.Partitions[0].replicationFactor()
+	switch {
+	case t.DefaultFactor && len(req.Assignment) > 0: // the client did not choose the factor, and may expect Kafka's default
+		rf = len(req.Assignment[0])
+	case t.DefaultFactor:
+		rf = min(rf, img.writableFactor(t.Name, img.intConfig(t, minISRKey, env.MinInsyncReplicas)))
+	}
 	if req.Assignment == nil {
 		replicas, problem := Place(img.Brokers(), add, rf, env.Rand)
 		if problem != "" {

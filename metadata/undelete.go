@@ -19,6 +19,8 @@ type Undeletion struct {
 	Tiers []UndeletedTier
 	// Gaps are the offsets that the logs have skipped.
 	Gaps []Gap `json:",omitempty"`
+	// DefaultFactor is that of the deleted topic.
+	DefaultFactor bool `json:",omitempty"`
 }
 
 // UndeletedTier is a tier key with its folder, which the JSON of a Tier lacks.
@@ -30,7 +32,7 @@ type UndeletedTier struct {
 
 // Undelete decides on the creation of such a topic. Only the replicas that were built are in the ISR.
 func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
-	u.Topic.built = true
+	u.Topic.built, u.Topic.defaultFactor = true, u.DefaultFactor
 	d := CreateTopics(img, env, []NewTopic{u.Topic})[0]
 	if d.Result.Err != nil || d.Plan.Empty() {
 		return d

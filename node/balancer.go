@@ -5,12 +5,11 @@ import (
 
 	"github.com/gregor-broker/gregor/balancer"
 	"github.com/gregor-broker/gregor/metadata/balance"
-	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 // newBalancer makes this node's part in balancing. It comes before other nodes can call.
 func (n *Node) newBalancer(o Options) {
-	options := balancer.Options{NodeID: n.id, Config: o.Config, Cluster: n.controller, Calls: n.calls, SchemasTopic: rest.Topic, Log: n.log}
+	options := balancer.Options{NodeID: n.id, Config: o.Config, Cluster: n.controller, Calls: n.calls, Log: n.log}
 	if n.quorum.broker {
 		n.ownDirs = &balancer.Local{
 			NodeID: n.id, Config: o.Config, Image: n.image, Logs: n.logs, MoveReplica: n.partitions.MoveReplicaAutomatically,
@@ -26,10 +25,6 @@ func (n *Node) balance(o Options) {
 	inCluster := !n.quorum.alone() || o.Shared
 	if inCluster && n.quorum.controller {
 		n.background.Go(func() { n.balancer.Run(n.ctx) })
-	}
-	if inCluster && n.quorum.broker {
-		c := &balancer.Completer{NodeID: n.id, Config: o.Config, Cluster: n.controller, SchemasTopic: rest.Topic, Log: n.log}
-		n.background.Go(func() { c.Run(n.ctx) })
 	}
 	if n.quorum.broker && (inCluster || len(n.logs.DirPaths()) > 1) {
 		n.background.Go(func() { n.ownDirs.Run(n.ctx) })

@@ -63,6 +63,8 @@ const (
 type pendingTopics struct {
 	// all are the configured topics, which a reset creates again.
 	all []kmsg.CreateTopicsRequestTopic
+	// brokers is Options.Brokers.
+	brokers int
 	// changing is held while the topics are created or reset.
 	changing sync.Mutex
 
@@ -200,6 +202,9 @@ func (n *Node) createPendingTopics(ctx context.Context) []error {
 	return n.firstTopics.createEach(ctx, func(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
 		if n.controller.Image().Topic(t.Topic) != nil {
 			return nil
+		}
+		if t.ReplicationFactor == -1 && len(n.controller.Image().Brokers()) < n.firstTopics.brokers {
+			return fmt.Errorf("%w: %s waits for the other brokers", kerr.InvalidReplicationFactor, t.Topic)
 		}
 		err := n.createFirstTopic(ctx, t)
 		switch {

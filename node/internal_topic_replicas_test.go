@@ -1,9 +1,9 @@
 package node_test
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -45,9 +45,9 @@ func TestCoordinatorTopicsGrow(t *testing.T) {
 			p := img.Topic(metadata.OffsetsTopic).Partitions[5]
 			return len(p.Replicas) == 1 && p.Leader == 11
 		})
-		seen := c.Node(11).Image()
-		if moves := metadata.CompletionAmong(seen.Brokers(), seen.Topic(metadata.OffsetsTopic), 11, 3, rand.New(rand.NewPCG(1, 0))); len(moves) > 0 {
-			t.Errorf("would be undone: %v", moves)
+		time.Sleep(10 * time.Minute) // of simulated time, in which the balancer must do nothing
+		if p := c.Node(11).Image().Topic(metadata.OffsetsTopic).Partitions[5]; len(p.Replicas) != 1 {
+			t.Errorf("was undone: %+v", p)
 		}
 
 		c.Stop(11)

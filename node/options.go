@@ -188,6 +188,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Cordoned:          v.AllCordoned,
 		TopicDefaults:     v.AllTopicDefaults,
 		CommonSettings:    v.CommonSettings(),
+		InternalSettings:  metadata.ReadInternalSettings(v.IntIfSet),
 		IgnoresGroups:     slices.Contains(n.security.groupsClaims(), ""),
 		ACLLimits:         n.security.aclLimits,
 		RebalanceInterval: rebalance,

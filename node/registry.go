@@ -84,8 +84,8 @@ func (n *Node) hasSchemaTopic(ctx context.Context, v *config.Values, create bool
 			active++
 		}
 	}
-	replicas := max(1, min(active, v.Int("offsets.topic.replication.factor")))
-	inSync := max(1, min(replicas-1, v.Int("transaction.state.log.min.isr"))) // schemastopic.Maintain raises it with the replicas
+	replicas := metadata.ReadInternalSettings(v.IntIfSet)[rest.Topic].InitialFactor(img, rest.Topic)
+	inSync := max(1, min(replicas-1, active-1, v.Int("transaction.state.log.min.isr"))) // schemastopic.Maintain raises it with the replicas
 	text := func(s string) *string { return &s }
 	r := n.controller.CreateTopics(ctx, []metadata.NewTopic{{
 		Name: rest.Topic, Partitions: 1, ReplicationFactor: int16(replicas), Configs: map[string]*string{

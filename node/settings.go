@@ -23,16 +23,10 @@ const (
 // ownSettings are those of this node that decide for the whole cluster, as far as its
 // configuration names them.
 func ownSettings(v *config.Values) controller.Settings {
-	number := func(key string) int {
-		if !v.IsSet(key) {
-			return 0
-		}
-		return v.Int(key)
-	}
 	return controller.Settings{
-		DefaultPartitions:        int32(number("num.partitions")),
-		DefaultReplicationFactor: int16(number("default.replication.factor")),
-		MinInsyncReplicas:        number(minISRKey),
+		DefaultPartitions:        int32(v.IntIfSet("num.partitions")),
+		DefaultReplicationFactor: int16(v.IntIfSet("default.replication.factor")),
+		MinInsyncReplicas:        v.IntIfSet(minISRKey),
 	}
 }
 

@@ -174,9 +174,12 @@ func (b *Broker) newTopic(name string) metadata.NewTopic {
 	if b.Config.IsSet("default.replication.factor") {
 		t.ReplicationFactor = int16(b.Config.Int("default.replication.factor"))
 	}
-	set := func(partitions, replication, segment string, configs ...string) {
+	internal, isInternal := metadata.ReadInternalSettings(b.Config.IntIfSet)[name]
+	if isInternal {
+		t.ReplicationFactor = int16(internal.InitialFactor(b.Cluster.Image(), name))
+	}
+	set := func(partitions, segment string, configs ...string) {
 		t.Partitions = b.Config.Int32(partitions)
-		t.ReplicationFactor = b.internalReplicas(b.Cluster.Image(), b.Config.Int(replication))
 		// These keys permit any size, but a topic with segments below the minimum could never be created.
 		bytes := strconv.Itoa(max(b.Config.Int(segment), minSegmentBytes))
 		t.Configs = map[string]*string{"segment.bytes": &bytes}
@@ -184,27 +187,24 @@ func (b *Broker) newTopic(name string) metadata.NewTopic {
 			t.Configs[configs[i]] = &configs[i+1]
 		}
 	}
+	setMinISR := func() {
+		if minISR := internal.OwnMinISR(int(t.ReplicationFactor)); minISR > 0 {
+			t.Configs["min.insync.replicas"] = new(strconv.Itoa(minISR))
+		}
+	}
 	switch name {
 	case metadata.SchemasTopic:
-		active := 0
-		for _, broker := range b.Cluster.Image().Brokers() {
-			if broker.Active() && !broker.Cordoned {
-				active++
-			}
-		}
-		t.Partitions, t.ReplicationFactor = 1, int16(max(1, min(active, b.Config.Int("offsets.topic.replication.factor"))))
+		t.Partitions = 1
 	case metadata.OffsetsTopic:
-		set("offsets.topic.num.partitions", "offsets.topic.replication.factor", "offsets.topic.segment.bytes",
-			"cleanup.policy", "compact", "compression.type", "producer")
+		set("offsets.topic.num.partitions", "offsets.topic.segment.bytes", "cleanup.policy", "compact", "compression.type", "producer")
 	case metadata.TransactionsTopic:
-		minISR, _ := b.Config.Lookup("transaction.state.log.min.isr")
-		set("transaction.state.log.num.partitions", "transaction.state.log.replication.factor", "transaction.state.log.segment.bytes",
-			"cleanup.policy", "compact", "compression.type", "uncompressed", "min.insync.replicas", minISR,
-			"unclean.leader.election.enable", "false")
+		set("transaction.state.log.num.partitions", "transaction.state.log.segment.bytes",
+			"cleanup.policy", "compact", "compression.type", "uncompressed", "unclean.leader.election.enable", "false")
+		setMinISR()
 	case metadata.ShareStateTopic:
-		minISR, _ := b.Config.Lookup("share.coordinator.state.topic.min.isr")
-		set("share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.segment.bytes",
-			"cleanup.policy", "delete", "compression.type", "producer", "min.insync.replicas", minISR, "retention.ms", "-1")
+		set("share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.segment.bytes",
+			"cleanup.policy", "delete", "compression.type", "producer", "retention.ms", "-1")
+		setMinISR()
 	}
 	return t
 }

@@ -143,16 +143,6 @@ func (b *Broker) ensureTopic(ctx context.Context, name string) (*metadata.Image,
 	return nil, kerr.CoordinatorNotAvailable
 }
 
-// internalReplicas is the replication factor of a coordinator's topic: the
-// configured one, unless the whole cluster is a single broker, on which the
-// default of three would leave it without groups.
-func (b *Broker) internalReplicas(img *metadata.Image, configured int) int16 {
-	if len(img.Brokers()) == 1 {
-		return 1
-	}
-	return int16(configured)
-}
-
 // gateFindCoordinator asks for each key: groups and transactional ids have rights of
 // their own, all else is between brokers.
 func gateFindCoordinator(b *Broker, r *Request, next Func) (kmsg.Response, error) {

@@ -85,7 +85,7 @@ func (b *Broker) describeResource(img *metadata.Image, asked *kmsg.DescribeConfi
 		if problem := b.otherBroker(name, "Unexpected broker id, expected %d or empty string, but received %d"); problem != "" {
 			return nil, kerr.InvalidRequest, problem
 		}
-		return b.Config.DescribeBroker(), nil, ""
+		return b.describeBroker(img), nil, ""
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
@@ -106,6 +106,22 @@ func (b *Broker) describeResource(img *metadata.Image, asked *kmsg.DescribeConfi
 		return config.DescribeClientMetrics(own(metadata.ConfigClientMetrics)), nil, ""
 	}
 	return nil, kerr.InvalidRequest, "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. See the broker logs for more details."
+}
+
+// describeBroker reports an unset default.replication.factor as the factor that a new topic would get now, because tools pass the
+// value to CreateTopics.
+func (b *Broker) describeBroker(img *metadata.Image) []config.Entry {
+	const key = "default.replication.factor"
+	entries := b.Config.DescribeBroker()
+	if b.Config.IsSet(key) {
+		return entries
+	}
+	e := &entries[slices.IndexFunc(entries, func(e config.Entry) bool { return e.Name == key })]
+	e.Value = new(strconv.Itoa(img.FactorOfNewTopics(b.Config.Int("min.insync.replicas"))))
+	for i := range e.Synonyms {
+		e.Synonyms[i].Value = e.Value
+	}
+	return entries
 }
 
 // otherBroker says why a broker's resource is not this broker's; format takes

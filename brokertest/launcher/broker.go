@@ -56,7 +56,7 @@ func (b *Broker) Start(ctx context.Context) error {
 	defer b.Ports.endStart()
 	values.ImplyWriteCaching()
 	o := node.Options{
-		Config: values, Log: b.Log, Version: c.version, Store: c.store, Shared: c.size > 1, Faults: &c.Faults,
+		Config: values, Log: b.Log, Version: c.version, Store: c.store, Shared: c.size > 1, Brokers: c.size, Faults: &c.Faults,
 		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: b.Users, Network: &b.Ports, ListenHTTP: b.Ports.Listen,
 	}
 	if address := values.String("http.address"); b.Controllable && address != "" {

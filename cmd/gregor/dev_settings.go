@@ -61,15 +61,10 @@ func (d *devCluster) settings(ctx context.Context, ports *launcher.Ports, i int)
 	if err != nil {
 		return nil, err
 	}
-	replicas := strconv.Itoa(min(d.nodes, 3))
 	own := []string{
 		"node.id=" + strconv.Itoa(d.firstID+i),
 		"testing.enable=true",
 		"controlled.shutdown.enable=false",
-		"default.replication.factor=" + replicas,
-		"offsets.topic.replication.factor=" + replicas,
-		"transaction.state.log.replication.factor=" + replicas,
-		"share.coordinator.state.topic.replication.factor=" + replicas,
 		"offsets.topic.num.partitions=4",
 		"transaction.state.log.num.partitions=4",
 	}

@@ -101,11 +101,11 @@ func TestSingleNodeWithoutVolume(t *testing.T) {
 func TestGrow(t *testing.T) {
 	r := newRelease(t)
 	r.followNotes(r.deploy("replicaCount=1"))
-	_, advice, _ := strings.Cut(r.deploy("replicaCount=3"), "still have one replica")
+	_, advice, _ := strings.Cut(r.deploy("replicaCount=3"), "min.insync.replicas is still 1")
 	r.followNotes(advice)
-	if out := r.tool("kafka-topics", "--describe --topic hello"); !strings.Contains(out, "Replicas: 0,1,2") {
-		t.Errorf("after the notes' commands: %s", out)
-	}
+	r.await("three replicas of the first topic", func() bool {
+		return strings.Contains(r.tool("kafka-topics", "--describe --topic hello"), "ReplicationFactor: 3")
+	})
 	three := r.pods()
 	r.deploy("broker.replicaCount=2")
 	r.expectUntouched(three...)

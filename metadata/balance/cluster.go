@@ -83,6 +83,8 @@ type Partition struct {
 	// Factor is the number of replicas that the partition should get, or 0. OutOfSync are the replicas to remove first for a lower Factor.
 	Factor    int
 	OutOfSync []int32
+	// Internal says that the brokers keep the topic for themselves. Its missing replicas may fill a disk as far as a drain does.
+	Internal bool
 }
 
 // Return undoes healing: the replica on broker From belongs on broker To.

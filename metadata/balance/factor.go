@@ -31,17 +31,21 @@ func (p *planner) raiseFactors() {
 // raise adds all missing replicas or none, each in the rack with the fewest replicas of the partition.
 func (p *planner) raise(t *part) {
 	had := slices.Clip(t.on) // the next partition's replicas follow in memory
-	added := replica{t, -1}
+	added, limitOf := replica{t, -1}, ForFactor
+	if t.Internal {
+		limitOf = ForDrain
+	}
 	find := func(allowed func(*broker) bool) (to *broker) {
 		for others := 0; to == nil && others <= len(t.on); others++ {
 			to = receiver(p.staying, func(b *broker) bool {
-				return added.countOthersInRack(b.rack) == others && allowed(b) && p.hasSpace(b, t.Size)
+				return added.countOthersInRack(b.rack) == others && allowed(b) && p.hasSpaceUpTo(b, t.Size, b.LimitPercent(limitOf))
 			})
 		}
 		return to
 	}
 	tolerable := func(b *broker) bool {
-		return added.isOpenTo(b) && (p.IgnoreDifferences || p.settingsComparison.MayReplaceInTopic(b.ID, had[0].ID, t.Replicas, t.TopicConfigs))
+		return added.isOpenTo(b) && (p.IgnoreDifferences || t.Internal && p.settingsComparison.SuitsInternalTopic(b.ID, t.Replicas) ||
+			p.settingsComparison.MayReplaceInTopic(b.ID, had[0].ID, t.Replicas, t.TopicConfigs))
 	}
 	for t.on = had; len(t.on) < t.Factor; {
 		to := find(func(b *broker) bool { return p.mayGoTo(added, b) })
@@ -58,13 +62,17 @@ func (p *planner) raise(t *part) {
 		case find(func(b *broker) bool { return b.receives() && added.isNewTo(b) }) != nil:
 			p.block(first, Stuck)
 		default:
-			p.blockForLackOfPlace(first, ForFactor, true)
+			p.blockForLackOfPlace(first, limitOf, true)
 		}
 		t.on = had
 		return
 	}
 	for _, b := range t.on[len(had):] {
 		b.count, b.ofTopic, b.bytes, b.gained = b.count+1, b.ofTopic+1, b.bytes+t.Size, b.gained+t.Size
+	}
+	if t.Internal && len(had) == 1 { // or the first broker would stay the coordinator of everything, unless the cluster is evened out
+		first := int(t.Number) % len(t.on)
+		t.on = slices.Concat(t.on[first:], t.on[:first])
 	}
 	moving := *t.Partition // the later steps leave the partition alone, and the input stays unchanged
 	moving.Moving = true

@@ -163,6 +163,12 @@ func (l *Likeness) Suits(broker int32, replicas []int32) bool {
 	return true
 }
 
+// SuitsInternalTopic is Suits without the topic defaults. An internal topic sets what matters to it, so they are no reason to leave it
+// with too few replicas.
+func (l *Likeness) SuitsInternalTopic(broker int32, replicas []int32) bool {
+	return l.lacks(broker, replicas, listeners) == nil && l.lacks(broker, replicas, commonSettings) == nil
+}
+
 // tuningDefaults are the topic settings that can neither lose records nor shut clients out. Any other setting might.
 var tuningDefaults = []string{
 	"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate", "file.delete.delay.ms",

@@ -242,7 +242,10 @@ func (c *Controller) ensureElected(img *metadata.Image) (*metadata.Image, bool, 
 	if c.opts.BrokerOnly {
 		return img, false, nil
 	}
-	self := metadata.Candidate{ID: c.opts.NodeID, Incarnation: c.opts.Incarnation, Address: c.opts.Address, ACLLimits: c.opts.ACLLimits}
+	self := metadata.Candidate{
+		ID: c.opts.NodeID, Incarnation: c.opts.Incarnation, Address: c.opts.Address, ACLLimits: c.opts.ACLLimits,
+		DefaultReplicationFactor: c.opts.Settings.DefaultReplicationFactor,
+	}
 	if changes := self.Elect(img, s.lease); !c.standsAside(img) && changes != nil {
 		next, err := c.commit(img, changes)
 		if err != nil {

@@ -26,6 +26,16 @@ var opUnpin = defineLocal(func(s state, topic string) ([]metadata.Outcome, []met
 	return outcomeOf(metadata.Unpin(s.img, topic))
 }, same)
 
+// FixFactors keeps topics from growing with the cluster; see metadata.FixFactors. Like Move, it is not forwarded.
+func (c *Controller) FixFactors(ctx context.Context, topics []metadata.ID) error {
+	_, err := opFixFactors.doHere(ctx, c, topics)
+	return err
+}
+
+var opFixFactors = defineLocal(func(s state, topics []metadata.ID) ([]metadata.Outcome, []metadata.Plan) {
+	return outcomeOf(metadata.Outcome{}, metadata.FixFactors(s.img, topics))
+}, same)
+
 // Remember stores the balancer's memory. Like Move, it is not forwarded.
 func (c *Controller) Remember(ctx context.Context, m metadata.BalancerMemory) error {
 	outcome, err := one(opRemember.doHere(ctx, c, m))

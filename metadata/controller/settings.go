@@ -23,7 +23,7 @@ type Settings struct {
 func (c *Controller) envOf(asking Settings) *metadata.Env {
 	env, own := c.env, c.opts.Settings
 	env.DefaultPartitions = cmp.Or(own.DefaultPartitions, asking.DefaultPartitions, 1)
-	env.DefaultReplicationFactor = cmp.Or(own.DefaultReplicationFactor, asking.DefaultReplicationFactor, 1)
+	env.DefaultReplicationFactor = cmp.Or(own.DefaultReplicationFactor, asking.DefaultReplicationFactor)
 	env.MinInsyncReplicas = cmp.Or(own.MinInsyncReplicas, asking.MinInsyncReplicas, 1)
 	return &env
 }

@@ -99,7 +99,6 @@ listener.name.controller.ssl.client.auth: required
 {{- define "gregor.defaultKeys" -}}
 controller.quorum.auto.join.enable: true
 metadata.etcd.form.with.all.voters: true
-default.replication.factor: {{ min .Values.replicaCount 3 }}
 min.insync.replicas: {{ min .Values.replicaCount 2 }}
 {{- include "gregor.httpKeys" . }}
 {{- if .Values.tls.enabled }}

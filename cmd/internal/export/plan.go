@@ -127,6 +127,9 @@ func (p *plan) brokers() (ids []int32) {
 func (p *plan) layout() properties.Node {
 	n := properties.Node{Brokers: len(p.brokers())}
 	for _, r := range p.reports {
+		if factor := r.TopicDefaults["default.replication.factor"]; factor != "" && (r.Controller || n.DefaultFactor == "") {
+			n.DefaultFactor = factor
+		}
 		if r.Broker && n.TopicDefaults == nil {
 			n.TopicDefaults = r.TopicDefaults
 		}

@@ -62,8 +62,8 @@ var Faults = []Fault{
 	{"incomplete-replica-is-eligible", "af5efab", lost, "./metadata TestControllersOwnMinISRMakesNoReplicaEligible", []edit{{"metadata/election_rules.go", ", i.commonMinISR(t)\n", ", PLANTED || i.commonMinISR(t)\n"}}},
 	{"unclean-election-does-not-wait", "f2b1cd8", lost, "./metadata/controller TestNothingFailedNothingLost", []edit{after("metadata/controller", "func (c *Controller) waitsForBroker(missing int32, up []int32) bool {", "return false")}},
 	{"healthy-broker-is-fenced", "c6a9ccc", "though it was well", "./metadata/controller TestSessionThatTheStoreEnded", []edit{after("metadata/controller", "func (c *Controller) awaitsReturn(img *metadata.Image, id int32) bool {", "return false")}},
-	{"controller-ignores-broker-settings", "7346c45", tooFewReplicas, "./node TestSettingsOfBrokersCount", []edit{after("metadata/controller", "func (c *Controller) envOf(asking Settings) *metadata.Env {", "asking = Settings{}")}},
-	{"coordinator-topic-keeps-one-replica", "72d76d9", tooFewReplicas, "./node TestCoordinatorTopicsGrow", []edit{after("balancer", "func (c *Completer) Run(ctx context.Context) {", "return")}},
+	{"controller-ignores-broker-settings", "7346c45", tooFewReplicas, "./node TestSettingsOfBrokersCount", []edit{after("metadata/controller", "func (c *Controller) envOf(asking Settings) *metadata.Env {", "asking = Settings{DefaultReplicationFactor: 1}")}},
+	{"coordinator-topic-keeps-one-replica", "72d76d9", tooFewReplicas, "./node TestCoordinatorTopicsGrow", []edit{after("balancer", "func (p *permits) internalFactor(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {", "return 0")}},
 }
 
 const shareLeader = "coordinator/share/sharepartition/leader"

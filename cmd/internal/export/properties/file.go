@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -31,6 +32,8 @@ type Node struct {
 	Alone bool
 	// TopicDefaults is the result of the function TopicDefaults for one of the brokers.
 	TopicDefaults map[string]string
+	// DefaultFactor is the default.replication.factor of a node that sets one, or "".
+	DefaultFactor string
 }
 
 // File is Kafka's configuration.
@@ -54,6 +57,7 @@ func Build(n Node) (*File, error) {
 	if n.MetadataDir != n.LogDirs[0] {
 		f.values["metadata.log.dir"] = n.MetadataDir
 	}
+	f.keepDefaultFactor()
 	f.fitInternalTopics()
 	f.keepDynamicTLS()
 	f.warnOfSecurity()
@@ -128,6 +132,14 @@ func TopicDefaults(v *config.Values) map[string]string {
 	return defaults
 }
 
+// keepDefaultFactor writes what an unset default.replication.factor means in this cluster, because Kafka's default is one replica.
+func (f *File) keepDefaultFactor() {
+	const key = "default.replication.factor"
+	if f.values[key] == "" && f.node.Brokers > 1 {
+		f.values[key] = cmp.Or(f.node.DefaultFactor, strconv.Itoa(f.node.Image.DefaultFactorAmong(f.node.Brokers, "")))
+	}
+}
+
 // fitInternalTopics lets Kafka create the internal topics in a small cluster, and hash keys by the partitions that exist.
 func (f *File) fitInternalTopics() {
 	for topic, prefix := range map[string]string{
@@ -137,6 +149,9 @@ func (f *File) fitInternalTopics() {
 			if config.BrokerKey(name) != nil && f.node.Brokers > 0 && f.node.Config.Int(name) > f.node.Brokers {
 				f.values[name] = strconv.Itoa(f.node.Brokers)
 			}
+		}
+		if name := prefix + "min.isr"; config.BrokerKey(name) != nil && f.node.Brokers == 2 && !f.node.Config.IsSet(name) {
+			f.values[name] = "1" // as in gregor, so that a restart stops nothing
 		}
 		if t := f.node.Image.Topic(topic); t != nil {
 			f.values[prefix+"num.partitions"] = fmt.Sprint(t.Followed())

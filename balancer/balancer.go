@@ -194,6 +194,7 @@ func (b *Balancer) step(ctx context.Context) (due time.Time) {
 		return time.Time{}
 	}
 	due = earliest(due, b.move(ctx))
+	due = earliest(due, b.permits.nextSettled)
 	due = earliest(due, b.fitMinISRs(ctx))
 	due = earliest(due, b.testLinks(ctx))
 	return earliest(due, b.warnOfDifferences(time.Now()))
@@ -206,7 +207,7 @@ func (b *Balancer) move(ctx context.Context) (due time.Time) {
 	}
 	if !b.permits.plans && len(b.history.moves) == 0 {
 		b.noteRest()
-		return b.permits.until
+		return time.Time{}
 	}
 	if time.Since(b.reports.at) >= b.reportInterval() {
 		b.refresh(ctx, false)

@@ -23,13 +23,19 @@ const minISRKey = "min.insync.replicas"
 // countSettled counts the brokers that take replicas and will probably stay, because a broker that left again would take
 // min.insync.replicas along. A broker must have been up for as long as the cluster ran without it, at most for balancer.settle.ms.
 // In a cluster that is still starting, that is a moment.
-func (p *permits) countSettled(h *history, now time.Time) (settled int) {
+// next is when the count grows by the clock alone, or zero.
+func countSettled(h *history, settleTime time.Duration, now time.Time) (settled int, next time.Time) {
 	for _, b := range h.img.Brokers() {
-		if since := h.broker(b.ID).since; b.Active() && !b.Cordoned && p.passed(since.Add(min(since.Sub(h.began), p.settings.minUptime)), now) {
+		since := h.broker(b.ID).since
+		switch at := since.Add(min(since.Sub(h.began), settleTime)); {
+		case !b.Active() || b.Cordoned:
+		case at.After(now):
+			next = earliest(next, at)
+		default:
 			settled++
 		}
 	}
-	return settled
+	return settled, next
 }
 
 // factorOf returns the number of replicas that a partition should be raised to. It is 0, or no more than the partition has, if no

@@ -143,7 +143,7 @@ func (b *Balancer) checkFactor(topics map[string]*metadata.Topic, factor int, co
 		case factor < minISR:
 			why = fmt.Sprintf("min.insync.replicas is %d. Lower that setting first.", minISR)
 		case factor < old && factor < c.Replicas && c.Replicas <= staying && !p.Pinned():
-			why = fmt.Sprintf("The balancer would add the replicas again, because the brokers' %s asks for %d. Lower that setting in their files first.", c.Setting, c.Replicas)
+			why = fmt.Sprintf("The balancer would add the replicas again, because %s is %d. Lower that setting in the brokers' files first.", c.Setting, c.Replicas)
 		default:
 			permitted[name] = t
 			continue
@@ -251,8 +251,9 @@ func (p *permits) factorStatuses(img *metadata.Image) (changing []balance.Factor
 	for _, t := range img.Topics() {
 		s := balance.FactorStatus{Topic: t.Name}
 		for _, part := range t.Partitions {
-			factor := p.factorOf(img, t, part)
-			if s.Replicas = max(s.Replicas, factor); presentFactor(part) < factor || part.MoveReason == string(balance.ForFactor) {
+			if factor := p.factorOf(img, t, part); presentFactor(part) < factor {
+				s.Replicas, s.PartitionsLeft = max(s.Replicas, factor), s.PartitionsLeft+1
+			} else if part.MoveReason == string(balance.ForFactor) {
 				s.PartitionsLeft++
 			}
 		}

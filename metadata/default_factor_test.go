@@ -27,7 +27,7 @@ func (s *script) decide(decisions []metadata.TopicDecision) *metadata.Topic {
 	if decisions[0].Result.Err != nil {
 		s.t.Fatal(decisions[0].Result)
 	}
-	s.carryOut(decisions[0].Plan)
+	s.commit(append(decisions[0].Plan.Stage, decisions[0].Plan.Commit...))
 	return s.img.Topic(decisions[0].Result.Name)
 }
 

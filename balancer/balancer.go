@@ -194,7 +194,7 @@ func (b *Balancer) step(ctx context.Context) (due time.Time) {
 		return time.Time{}
 	}
 	due = earliest(due, b.move(ctx))
-	due = earliest(due, b.permits.nextSettled)
+	due = earliest(due, b.permits.nextLasting)
 	due = earliest(due, b.fitMinISRs(ctx))
 	due = earliest(due, b.testLinks(ctx))
 	return earliest(due, b.warnOfDifferences(time.Now()))

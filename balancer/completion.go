@@ -20,22 +20,22 @@ import (
 
 const minISRKey = "min.insync.replicas"
 
-// countSettled counts the brokers that take replicas and will probably stay, because a broker that left again would take
+// countLastingBrokers counts the brokers that take replicas and will probably stay, because a broker that left again would take
 // min.insync.replicas along. A broker must have been up for as long as the cluster ran without it, at most for balancer.settle.ms.
 // In a cluster that is still starting, that is a moment.
 // next is when the count grows by the clock alone, or zero.
-func countSettled(h *history, settleTime time.Duration, now time.Time) (settled int, next time.Time) {
+func countLastingBrokers(h *history, minUptime time.Duration, now time.Time) (lasting int, next time.Time) {
 	for _, b := range h.img.Brokers() {
 		since := h.broker(b.ID).since
-		switch at := since.Add(min(since.Sub(h.began), settleTime)); {
+		switch at := since.Add(min(since.Sub(h.began), minUptime)); {
 		case !b.Active() || b.Cordoned:
 		case at.After(now):
 			next = earliest(next, at)
 		default:
-			settled++
+			lasting++
 		}
 	}
-	return settled, next
+	return lasting, next
 }
 
 // factorOf returns the number of replicas that a partition should be raised to. It is 0, or no more than the partition has, if no
@@ -47,8 +47,8 @@ func (p *permits) factorOf(img *metadata.Image, t *metadata.Topic, part *metadat
 	if isInternal(t) {
 		return p.internalFactor(img, t, part)
 	}
-	if t.DefaultFactor && p.settings.mode != balance.ModeOff && presentFactor(part) < min(p.settled, metadata.FullFactor) {
-		return img.DefaultFactorAmong(p.settled, t.Name)
+	if t.DefaultFactor && p.settings.mode != balance.ModeOff && presentFactor(part) < min(p.lasting, metadata.FullFactor) {
+		return img.DefaultFactorAmong(p.lasting, t.Name)
 	}
 	return 0
 }
@@ -56,14 +56,14 @@ func (p *permits) factorOf(img *metadata.Image, t *metadata.Topic, part *metadat
 func (p *permits) internalFactor(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {
 	s, known := img.InternalSettings(part.Leader)[t.Name]
 	switch {
-	case !known, s.Factor > p.settled:
+	case !known, s.Factor > p.lasting:
 		return 0
 	case s.Factor > 0:
 		return s.Factor
-	case img.IsShadow(t) && p.settled < metadata.FullFactor: // its min.insync.replicas is the source's, and may need both of two replicas
+	case img.IsShadow(t) && p.lasting < metadata.FullFactor: // its min.insync.replicas is the source's, and may need both of two replicas
 		return 0
 	}
-	return img.DefaultFactorAmong(p.settled, t.Name)
+	return img.DefaultFactorAmong(p.lasting, t.Name)
 }
 
 func isInternal(t *metadata.Topic) bool { return t.Internal || t.Name == metadata.SchemasTopic }
@@ -78,6 +78,9 @@ func (p *permits) completesInternalTopics(img *metadata.Image) bool {
 
 // fitMinISRs keeps the min.insync.replicas of the coordinators' topics in step with their replicas. It returns when to try again, or zero.
 func (b *Balancer) fitMinISRs(ctx context.Context) (due time.Time) {
+	if !b.isController(b.history.img) {
+		return time.Time{}
+	}
 	for _, internal := range metadata.InternalTopics() {
 		t := b.history.img.Topic(internal.Name)
 		if t == nil || internal.MinISRKey == "" || b.history.img.IsShadow(t) {

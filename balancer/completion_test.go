@@ -180,3 +180,19 @@ func TestMinISROfInternalTopicsFollowsTheirReplicas(t *testing.T) {
 		})
 	}
 }
+
+// A node can lose the controller's role in the middle of a step.
+func TestOnlyTheControllerFitsAMinISR(t *testing.T) {
+	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
+		w.set(0, minISRKey, "1")
+		w.pass(time.Second)
+		w.stopControllers()
+		w.createPlaced(metadata.TransactionsTopic, 3, nil)
+		other := w.balancers[101]
+		other.observe()
+		other.fitMinISRs(t.Context())
+		if configs := w.Image().Topic(metadata.TransactionsTopic).Configs; len(configs) > 0 {
+			t.Error(configs)
+		}
+	})
+}

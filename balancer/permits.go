@@ -114,9 +114,9 @@ type permits struct {
 	highDirs []int32
 	// unfreed has, for high brokers, the bytes of removed replicas that may still be on their disks.
 	unfreed map[int32]int64
-	// settled and nextSettled are the results of countSettled.
-	settled     int
-	nextSettled time.Time
+	// lasting and nextLasting are the results of countLastingBrokers.
+	lasting     int
+	nextLasting time.Time
 	// back are the brokers that get their healed replicas again.
 	back               []int32
 	settingsComparison *balance.Likeness
@@ -134,7 +134,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	img := h.img
 	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent, IgnoreDifferences: s.ignoreDifferences}}
 	p.settingsComparison, p.differences = h.compareBrokers()
-	p.settled, p.nextSettled = countSettled(h, s.minUptime, now)
+	p.lasting, p.nextLasting = countLastingBrokers(h, s.minUptime, now)
 	raising := len(img.BalancerMemory().Factors) > 0 || p.completesInternalTopics(img)
 	p.plans = p.stop == "" && (raising || s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
@@ -151,7 +151,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, p.settled, s.mode)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, p.lasting, s.mode)
 	return p
 }
 

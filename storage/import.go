@@ -296,32 +296,3 @@ func (f *Foreign) finish(files vfs.FS, to string) error {
 	}
 	return nil
 }
-
-// HasJournal reports whether a log directory has a file of the journal. Unless a broker is running there, a crash has left the file.
-func HasJournal(files vfs.FS, dir string) (bool, error) {
-	for _, name := range journalPaths(dir) {
-		if _, err := files.Stat(name); !errors.Is(err, errNotExist) {
-			return err == nil, err
-		}
-	}
-	return false, nil
-}
-
-// ReplayJournals moves the records of the journals into their logs, and removes the journals. It leaves the directories as a start does
-// that is killed after it has loaded the logs. Close would write a marker of a clean shutdown and new high watermarks, although the crash
-// may have taken the records that this broker had copied as a follower: the next start must still see the crash, and what it has cost.
-func ReplayJournals(opts Options) error {
-	m, err := Open(opts)
-	if err != nil {
-		return err
-	}
-	defer m.unlock()
-	err = m.CheckpointLogStarts() // after a reboot, a release without a journal reads the purges only there
-	for _, d := range m.dirs {
-		err = errors.Join(err, d.err())
-	}
-	for _, l := range m.all() {
-		l.shut()
-	}
-	return err
-}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // journalMark is an entry that the checkpoint of the recovery points has while the directory has a journal. No topic can have this name.
@@ -83,4 +85,33 @@ func (j *journal) endReplay(batches journaledBatches, loaded []*Log) error {
 		return err
 	}
 	return j.remove()
+}
+
+// HasJournal reports whether a log directory has a file of the journal. Unless a broker is running there, a crash has left the file.
+func HasJournal(files vfs.FS, dir string) (bool, error) {
+	for _, name := range journalPaths(dir) {
+		if _, err := files.Stat(name); !errors.Is(err, errNotExist) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// ReplayJournals moves the records of the journals into their logs, and removes the journals. It leaves the directories as a start does
+// that is killed after it has loaded the logs. Close would write a marker of a clean shutdown and new high watermarks, although the crash
+// may have taken the records that this broker had copied as a follower: the next start must still see the crash, and what it has cost.
+func ReplayJournals(opts Options) error {
+	m, err := Open(opts)
+	if err != nil {
+		return err
+	}
+	defer m.unlock()
+	err = m.CheckpointLogStarts() // after a reboot, a release without a journal reads the purges only there
+	for _, d := range m.dirs {
+		err = errors.Join(err, d.err())
+	}
+	for _, l := range m.all() {
+		l.shut()
+	}
+	return err
 }

@@ -41,11 +41,18 @@ func IntValue(value string) (n int, ok bool) {
 	return n, err == nil
 }
 
+// IsAmbiguousRetention says that the value of a retention setting is a number with a lone m. It may mean months, and so few minutes or
+// megabytes would delete the records at once.
+func IsAmbiguousRetention(key, text string) bool {
+	number, ok := strings.CutSuffix(strings.TrimSpace(text), "m")
+	return ok && (strings.HasSuffix(key, "retention.ms") || strings.HasSuffix(key, "retention.bytes")) && strings.Trim(number, "0123456789., ") == ""
+}
+
 // PlainValue converts the value of a setting or a quota to Kafka's notation. It leaves any other text for the broker to check.
 func PlainValue(key, text string) string {
 	text = strings.TrimSpace(text)
-	if strings.HasSuffix(key, "retention.bytes") && strings.HasSuffix(text, "m") {
-		return text // it may mean minutes or months for retention.ms, and so few megabytes would delete the records at once
+	if IsAmbiguousRetention(key, text) {
+		return text
 	}
 	if d, ok := ParseDuration(text); ok && IsDuration(key) && d%time.Millisecond == 0 {
 		return strconv.FormatInt(d.Milliseconds(), 10)

@@ -52,3 +52,18 @@ func TestStoredValues(t *testing.T) {
 		}
 	}
 }
+
+func TestLoneMIsNoUnitOfRetention(t *testing.T) {
+	for _, c := range [][3]string{
+		{"retention.ms", "3m", "3m"},
+		{"local.retention.ms", "3 m", "3 m"},
+		{"retention.bytes", "3m", "3m"},
+		{"retention.ms", "3min", "180000"},
+		{"retention.ms", "1h30m", "5400000"},
+		{"segment.ms", "3m", "180000"},
+	} {
+		if got := PlainValue(c[0], c[1]); got != c[2] {
+			t.Errorf("%s=%s became %s", c[0], c[1], got)
+		}
+	}
+}

@@ -26,9 +26,8 @@ func parseSetting(pair string) (key, value string, _ error) {
 	default:
 		return key, value, nil
 	}
-	if number, ok := strings.CutSuffix(strings.TrimSpace(value), "m"); ok && strings.HasSuffix(key, "retention.ms") && strings.Trim(number, "0123456789. ") == "" {
-		// Minutes in place of months would delete the records at once.
-		return "", "", fmt.Errorf("%s: write %smin for minutes, or a number of days for months, such as 90d", pair, number)
+	if text.IsDuration(key) && text.IsAmbiguousRetention(key, value) {
+		return "", "", fmt.Errorf("%s: write %sin for minutes, or a number of days for months, such as 90d", pair, strings.TrimSpace(value))
 	}
 	value = text.PlainValue(key, value)
 	if numberWithUnit.MatchString(value) {

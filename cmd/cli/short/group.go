@@ -296,7 +296,7 @@ func newGroupReset(f *flags) *cobra.Command {
   gregor group reset clerks --to 10m -t orders --dry-run`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			at, err := parsePlace(to, time.Now())
+			at, err := parsePlaceOfChange(to, time.Now())
 			if err != nil {
 				return err
 			}

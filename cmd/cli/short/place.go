@@ -43,11 +43,19 @@ func parsePlace(typed string, now time.Time) (place, error) {
 	if zone := os.Getenv("TZ"); isUnknownZone(zone, now.Location()) && dependsOnZone(typed, now) {
 		return place{}, fmt.Errorf("TZ=%s is not a known time zone; use a name such as Asia/Shanghai, or a time such as 2006-01-02T15:04:05+08:00", zone)
 	}
-	if _, ofToday := text.ParseTimeOfDay(typed); ofToday && at.After(now) {
-		// It may mean yesterday, and a purge or a reset to the future would pass all records.
+	if _, ofToday := text.ParseTimeOfDay(typed); ofToday && at.After(now) { // it may mean yesterday
 		return place{}, fmt.Errorf("%q is later today; add the date, such as %s", typed, at.AddDate(0, 0, -1).Format("2006-01-02T15:04:05"))
 	}
 	return place{Kind: offsetreset.Time, At: at}, nil
+}
+
+// parsePlaceOfChange is parsePlace for a command that deletes or skips the records before the place.
+func parsePlaceOfChange(typed string, now time.Time) (place, error) {
+	if _, ofToday := text.ParseTimeOfDay(strings.TrimSpace(typed)); ofToday {
+		return place{}, fmt.Errorf("%q could be a time or a partition and an offset; write the offset alone, or add the date, such as %s",
+			typed, now.Format("2006-01-02T15:04:05"))
+	}
+	return parsePlace(typed, now)
 }
 
 func dependsOnZone(typed string, now time.Time) bool {

@@ -32,6 +32,15 @@ func TestParsePlace(t *testing.T) {
 	}
 }
 
+func TestPurgeAndResetTakeNoPartitionAndOffsetForATime(t *testing.T) {
+	if got, err := parsePlaceOfChange("0:15", now); err == nil {
+		t.Errorf("0:15 is %+v", got)
+	}
+	if got, err := parsePlaceOfChange("15", now); err != nil || got != (place{Kind: offsetreset.Offset, N: 15}) {
+		t.Errorf("15 is %+v (%v)", got, err)
+	}
+}
+
 func FuzzParsePlace(f *testing.F) {
 	f.Add("10m")
 	f.Add("-5")

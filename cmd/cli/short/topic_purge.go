@@ -44,7 +44,7 @@ func newTopicPurge(f *flags) *cobra.Command {
   gregor topic purge orders -p 0 --to 42 --yes   # offset 42 stays`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, topics []string) (err error) {
-			if p.to, err = parsePlace(to, time.Now()); err != nil {
+			if p.to, err = parsePlaceOfChange(to, time.Now()); err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
 			p.from = place{Kind: offsetreset.Earliest}

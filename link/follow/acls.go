@@ -65,7 +65,19 @@ func (s *Service) askACLs(ctx context.Context, link *metadata.Link, from *source
 // lacksACLs says that a new mirror topic must wait, because it could be open to users who may not read it at the source.
 func (s *Service) lacksACLs(in *inspection, topic string) bool {
 	allowsAll := !s.o.Authorizes && !s.lacksAuthorizerSetting() && in.authorizerErr == nil // by the operator's choice
-	return !allowsAll && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && hasACL(in.uncopied, topic))
+	return !allowsAll && !metadata.IsInternal(topic) && (in.aclsUnknown || len(in.uncopied) > 0 && protects(in.uncopied, topic))
+}
+
+// protects is hasACL, and also counts the ACLs of subjects for the topic that has all schemas.
+func protects(resources map[metadata.ACLResource]bool, topic string) bool {
+	if topic == metadata.SchemasTopic {
+		for r := range resources {
+			if r.Type == metadata.ACLTopic && strings.HasPrefix(r.Name, topic+"/") {
+				return true
+			}
+		}
+	}
+	return hasACL(resources, topic)
 }
 
 // aclChanges says what a sync would do with this cluster's ACLs. If the source's ACLs are unknown, all are kept.

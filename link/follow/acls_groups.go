@@ -68,7 +68,8 @@ func (s *Service) ignoredDenials(in *inspection) []metadata.ACL {
 
 func describeIgnoredDenials(denials []metadata.ACL) string {
 	return fmt.Sprintf("The source's DENY ACLs for %s have NO effect here, so the link copies no new topic that they protect, and does not cut over. "+
-		"To enforce these ACLs, set %s on all nodes.", principalsOf(denials), usergroup.ClaimSetting)
+		"To enforce these ACLs, set %s on all nodes. If the source ignores groups too, as Kafka's authorizer does, "+
+		"grant the link's user DESCRIBE_CONFIGS on the source cluster instead.", principalsOf(denials), usergroup.ClaimSetting)
 }
 
 // groupsRisk finds a reason why one of the source's ACLs for groups could apply to other clients on this broker than at the source.

@@ -1,7 +1,7 @@
 GO  ?= go
 OUT ?= latest.md
 
-.PHONY: bench bucket zones production latency quick test
+.PHONY: bench bucket zones production durable latency quick test
 
 ## bench: the whole run, about 45 minutes on two CPUs
 bench:
@@ -18,6 +18,10 @@ zones:
 ## production: compressed batches over TLS, and full segments
 production:
 	$(GO) run . -only 30,31 -out $(OUT) $(BENCHFLAGS)
+
+## durable: gregor's default on a modelled disk, beside Kafka and NATS; needs root; about six minutes
+durable:
+	$(GO) run . -only 41 -latency 2s -fill=false -out $(OUT) $(BENCHFLAGS)
 
 ## latency: small writes beside bulk work, distant brokers, small batches, lz4 and idle wake-ups
 latency:

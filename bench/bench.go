@@ -20,6 +20,8 @@ type bench struct {
 	clusters []*cluster
 	// unpinned run during the scenarios that use unpinnedBrokers.
 	unpinned []unpinnedBroker
+	// onDisks run during the scenarios that use diskBrokers.
+	onDisks []diskBroker
 	// running are the brokers of the last scenario.
 	running brokerSet
 	noKafka bool
@@ -111,6 +113,7 @@ func (b *bench) start() (err error) {
 func (b *bench) stop() {
 	b.stopClusters()
 	b.stopUnpinned()
+	b.stopDiskBrokers()
 	for _, s := range b.subjects() {
 		s.stop()
 	}

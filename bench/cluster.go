@@ -93,7 +93,7 @@ func (c *cluster) prepare(t tools) (err error) {
 		return err
 	}
 	c.profiler = t.profiler
-	if c.Cluster, err = harness.NewClusterOf(t.gregor, nil, c.dir, layout, slices.Concat(common, equalWork, t.settings)...); err != nil {
+	if c.Cluster, err = harness.NewClusterOf(t.gregor, nil, c.dir, layout, slices.Concat(common, t.mode(), t.settings)...); err != nil {
 		return err
 	}
 	for i, node := range c.Nodes {

@@ -132,6 +132,8 @@ func (b *bench) describe(c conditions, title string) string {
 		items = append(items, b.zonesMethod()...)
 	case productionReport:
 		items = append(items, b.productionMethod()...)
+	case durableReport:
+		items = append(items, b.durableMethod()...)
 	default:
 		items = append(items, b.method()...)
 	}

@@ -28,6 +28,8 @@
 //	largehost.go  the defaults for 64 cores
 //	zones.go      replication through a bucket; zones_cluster.go: its brokers
 //	full.go       a broker with full segments, for the scenarios in full_*.go
+//	disk.go       a modelled disk (see disk/); durable*.go: its scenarios;
+//	              nats.go: their second peer
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -86,7 +88,7 @@ func parseFlags() (b *bench, opts options, err error) {
 	var profiles profiler
 	quick := flag.Bool("quick", false, "small sizes: numbers that only show what broke")
 	size := flag.Int64("size", 384, "MiB per repetition")
-	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25 and 29 to 31)")
+	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25, 29 to 31 and 41)")
 	flag.StringVar(&opts.out, "out", "", "report to write, with the plot beside it (standard output, no plot)")
 	flag.StringVar(&opts.scratch, "dir", "", "where the brokers keep their data, the same file system for all (a temporary directory)")
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")

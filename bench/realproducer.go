@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,8 +24,8 @@ const realRecordBytes = 1000
 //
 // The program prints an empty line when its clock starts. At the end it prints one line, with a word for each record that completed
 // between FROM and UNTIL: the time since the record was due, or the name of an error. If FLUSH is true, it also waits for the remaining
-// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible, and the setting
-// keys=true gives each record a key of its own.
+// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible. For Java and librdkafka,
+// the setting keys=true gives each record a key of its own.
 type realProducer struct {
 	name string
 	cmd  *exec.Cmd
@@ -91,13 +92,15 @@ func (p *realProducer) stop() {
 type producerRun struct {
 	topic, settings string
 	rate            int
-	lead, length    time.Duration
-	flush           bool
+	// recordBytes is realRecordBytes if it is 0.
+	recordBytes  int
+	lead, length time.Duration
+	flush        bool
 }
 
 // run returns the latencies of the records that count. It calls meanwhile when they begin to count.
 func (p *realProducer) run(s *subject, r producerRun, meanwhile func() error) (took []time.Duration, err error) {
-	if _, err = fmt.Fprintln(p.in, s.addr, r.topic, realRecordBytes, r.rate, int64(r.lead), int64(r.lead+r.length), r.flush, r.settings); err == nil {
+	if _, err = fmt.Fprintln(p.in, s.addr, r.topic, cmp.Or(r.recordBytes, realRecordBytes), r.rate, int64(r.lead), int64(r.lead+r.length), r.flush, r.settings); err == nil {
 		_, err = p.out.ReadString('\n')
 	}
 	if err != nil {

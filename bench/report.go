@@ -122,10 +122,25 @@ func (r *report) ratioAim(what string, all []*series, of, to string, cost func(*
 	if a == nil || b == nil {
 		return
 	}
-	if share := b.spread(sample.compilerShare).median; share > busyShare {
-		what += fmt.Sprintf(" (Kafka was still compiling, with %.0f%% of its CPU time, so the ratio favors gregor)", 100*share)
+	r.aim(what+stillCompiling(b), cost(a).median/cost(b).median, most)
+}
+
+// gainAim notes a ratio of two rates that shall reach least.
+func (r *report) gainAim(what string, all []*series, of, to string, least float64) {
+	a, b := find(all, of), find(all, to)
+	if a == nil || b == nil {
+		return
 	}
-	r.aim(what, cost(a).median/cost(b).median, most)
+	got := a.spread(sample.perSecond).median / b.spread(sample.perSecond).median
+	r.aims = append(r.aims, fmt.Sprintf("| %s | %.2f | at least %g | %s |", what+stillCompiling(b), got, least, verdict(least, got)))
+}
+
+// stillCompiling returns a warning about a ratio to s, or "".
+func stillCompiling(s *series) string {
+	if share := s.spread(sample.compilerShare).median; share > busyShare {
+		return fmt.Sprintf(" (Kafka was still compiling, with %.0f%% of its CPU time, so the ratio favors gregor)", 100*share)
+	}
+	return ""
 }
 
 // aim notes a ratio that shall not exceed most.

@@ -35,6 +35,8 @@ const (
 	encryptedClusters
 	// unpinnedBrokers are bench.unpinned. They too run until a scenario comes that does not use them.
 	unpinnedBrokers
+	// diskBrokers are bench.onDisks. They too run until a scenario comes that does not use them.
+	diskBrokers
 	// ownBrokers are started by the scenario.
 	ownBrokers
 )
@@ -115,6 +117,17 @@ var scenarios = []scenario{
 	{number: "31.3", run: (*bench).startAfterKill, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "31.4", run: (*bench).followerTruncation, uses: ownBrokers, limit: 8 * time.Minute},
 	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 8 * time.Minute},
+	defaultProducerScenario("41.1", "franz-go", 12),
+	defaultProducerScenario("41.2", "franz-go", 200),
+	defaultProducerScenario("41.3", "Java", 12),
+	defaultProducerScenario("41.4", "Java", 200),
+	defaultProducerScenario("41.5", "librdkafka", 12),
+	defaultProducerScenario("41.6", "librdkafka", 200),
+	{number: "41.7", run: (*bench).durableTransactions, uses: diskBrokers, limit: 3 * time.Minute},
+	oneAtATimeScenario("41.8", 1, 1, 3.5),
+	oneAtATimeScenario("41.9", 16, 12, 8),
+	{number: "41.10", run: (*bench).durableCluster, uses: ownBrokers, limit: 5 * time.Minute},
+	{number: "41.11", run: (*bench).durableBulk, uses: ownBrokers, limit: 4 * time.Minute},
 }
 
 const (
@@ -122,6 +135,7 @@ const (
 	bucketReport     = "Backup and tiered storage"
 	zonesReport      = "Replication through a bucket"
 	productionReport = "Compressed batches over TLS, and full segments"
+	durableReport    = "Durable writes on a modelled disk"
 )
 
 // reportOf returns the title of a scenario's report. Scenarios outside the main report run only if they are asked for.
@@ -133,6 +147,8 @@ func reportOf(number string) string {
 		return zonesReport
 	case "30", "31":
 		return productionReport
+	case "41":
+		return durableReport
 	}
 	return mainReport
 }
@@ -144,16 +160,30 @@ func wanted(only, number string) bool {
 	return only == "" && reportOf(number) == mainReport || slices.Contains(asked, number) || slices.Contains(asked, whole)
 }
 
+// obstacle says why this machine cannot run a scenario, or returns nil.
+func (sc scenario) obstacle() error {
+	if reportOf(sc.number) == durableReport {
+		return diskObstacle()
+	}
+	return nil
+}
+
 // runScenario gives a scenario its brokers and runs it. The results are in b.report, also those
 // that a failed scenario had until then.
 func (b *bench) runScenario(sc scenario) error {
 	b.report = &report{}
+	if obstacle := sc.obstacle(); obstacle != nil {
+		b.logf("scenario %s is skipped: %s", sc.number, obstacle)
+		b.report.note("Scenario %s was skipped: %s.", sc.number, obstacle)
+		return nil
+	}
 	if sc.uses != singleBrokers {
 		defer b.alone(nil)()
 	}
 	if sc.uses != b.running {
 		b.stopClusters()
 		b.stopUnpinned()
+		b.stopDiskBrokers()
 		b.running = sc.uses
 	}
 	var err error
@@ -167,6 +197,8 @@ func (b *bench) runScenario(sc scenario) error {
 		err = b.startClusters((*cluster).useTLS)
 	case unpinnedBrokers:
 		err = b.startUnpinned()
+	case diskBrokers:
+		err = b.startDiskBrokers()
 	}
 	if err != nil {
 		return err

@@ -45,6 +45,9 @@ func TestScenarios(t *testing.T) {
 			if sc.needs != "" {
 				t.Skipf("needs %s: run it with `go run . -quick -only %s`", sc.needs, sc.number)
 			}
+			if obstacle := sc.obstacle(); obstacle != nil {
+				t.Skip(obstacle)
+			}
 			if sc.slow {
 				t.Skipf("takes long at any size: run it with `go run . -quick -no-kafka -only %s`", sc.number)
 			}

@@ -48,6 +48,8 @@ type subject struct {
 	floorPids []int
 	// anyCPU lets the process use the client's CPU too.
 	anyCPU bool
+	// warm tells that durableWarmup has been asked for this subject.
+	warm bool
 	// http is where gregor serves profiles to the profiler.
 	http     string
 	profiler *profiler
@@ -67,6 +69,8 @@ type tools struct {
 	servesHTTP bool
 	// anyCPU is passed on to the subjects.
 	anyCPU bool
+	// durable leaves equalWork out.
+	durable bool
 }
 
 // of returns the tools that start the subject with a name.
@@ -80,6 +84,19 @@ func (t tools) of(name string) tools {
 func (t tools) onBothCPUs() tools {
 	t.anyCPU = true
 	return t
+}
+
+func (t tools) withDefaultDurability() tools {
+	t.durable = true
+	return t
+}
+
+// mode returns the settings that decide whether gregor syncs.
+func (t tools) mode() []string {
+	if t.durable {
+		return nil
+	}
+	return equalWork
 }
 
 // httpAddress returns an address at which a broker shall serve profiles and metrics, or "" if nobody asks for them.
@@ -127,7 +144,7 @@ func (t tools) prepare(name, dir string) (*subject, error) {
 	case "gregor", "baseline":
 		t = t.of(name)
 		s.profiler = t.profiler
-		settings := slices.Concat(common, equalWork, t.both, t.settings)
+		settings := slices.Concat(common, t.mode(), t.both, t.settings)
 		if s.http, err = t.httpAddress(); s.http != "" {
 			settings = append(settings, "http.address="+s.http)
 		}

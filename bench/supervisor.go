@@ -109,7 +109,8 @@ func (s *supervisor) startWorker() (err error) {
 		return err
 	}
 	w.cmd.Env = append(os.Environ(), workerVariable+"="+string(place))
-	w.cmd.Stderr = os.Stderr
+	// Through a pipe, so that Wait also waits for the modelled disks, which outlive the worker to unmount themselves.
+	w.cmd.Stderr, w.cmd.WaitDelay = struct{ io.Writer }{os.Stderr}, time.Minute
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if w.numbers, err = w.cmd.StdinPipe(); err != nil {
 		return err

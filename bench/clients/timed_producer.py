@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import gc
+import itertools
 import json
 import logging
 import sys
@@ -14,13 +15,14 @@ import kafka
 class Librdkafka:
     def __init__(self, bootstrap, topic, value, settings):
         gc.disable()  # a collection would count as the broker's latency
+        self.keys = map(str, itertools.count()) if settings.pop("keys", None) else itertools.repeat(None)
         self.producer = confluent_kafka.Producer({"bootstrap.servers": bootstrap, "log_level": 0, **settings})
         self.produce = functools.partial(self.producer.produce, topic, value)
         for partition in self.producer.list_topics(topic, 60).topics[topic].partitions:
             self.produce(partition=partition)
 
     def send(self, done):
-        self.produce(on_delivery=lambda error, _: done(error and error.name()))
+        self.produce(key=next(self.keys), on_delivery=lambda error, _: done(error and error.name()))
 
     def poll(self):
         self.producer.poll(0)

@@ -19,7 +19,7 @@ var Journal = []Fault{
 	{"commit-does-not-wait-for-the-sync", journalDoc, "^P20 not on disk", "", []edit{
 		{"replication/durable.go", "return min(durable, l.logEnd)", "if PLANTED { return l.logEnd }; return min(durable, l.logEnd)"},
 	}},
-	{"new-leader-does-not-sync", journalDoc, "the leader has synced only|^P3 lost-write", "", []edit{
+	{"new-leader-does-not-sync", journalDoc, "^P20 not on disk|^P3 lost-write", "", []edit{
 		after("replication", "func (l *leadership) committableEnd() int64 {", "if l.watermark.Load() >= l.logEnd { return l.logEnd }"),
 	}},
 	{"purge-is-not-synced", "storage/startnotes.go", "^P17 purges stay", "", []edit{after("storage", "func (l *Log) SyncStart() error {", "return nil")}},

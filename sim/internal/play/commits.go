@@ -115,6 +115,8 @@ type watchedReplica struct {
 	id                           metadata.PartitionID
 	epoch                        int32
 	start, stable, highWatermark int64
+	// syncedAt is when the replica was last seen as a new leader, or with all committed records on its disk.
+	syncedAt time.Time
 }
 
 // replicaOf is nil unless the machine's process has a replica of the partition.
@@ -220,6 +222,7 @@ func (m *machine) judgeLeader(r *watchedReplica) {
 	if t.Configs["remote.storage.enable"] != "true" { // otherwise the tier key has the log start
 		m.judgeKeptStart(h, start)
 	}
+	m.judgeInheritedRecords(h, r)
 	r.epoch, r.start, r.stable, r.highWatermark = *r.leaderEpoch, start, stable, mark
 	h.Start, h.stable = max(h.Start, start), max(h.stable, stable)
 	if len(h.ends) == 0 || h.ends[len(h.ends)-1].offset != *r.logEnd {

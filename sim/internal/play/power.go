@@ -152,3 +152,14 @@ func (m *machine) judgeSyncedCommit(h *history, r *watchedReplica, mark int64) {
 		m.s.failf("P20 not on disk: %v has committed %v up to offset %d, and has synced it up to %d", m, h, mark, durable)
 	}
 }
+
+// judgeInheritedRecords wants a new leader with a sound disk to sync the committed records soon, even if nobody writes.
+func (m *machine) judgeInheritedRecords(h *history, r *watchedReplica) {
+	const longestSync = 3 * time.Second
+	log := r.log.Load()
+	if r.epoch != *r.leaderEpoch || log.Durable() >= log.HighWatermark() || m.s.WriteCaching || m.hadDiskErrors || !m.wellSince(r.syncedAt) {
+		r.syncedAt = time.Now()
+	} else if time.Since(r.syncedAt) > longestSync {
+		m.s.failf("P20 not on disk: %v has inherited %v up to offset %d, and has synced it up to %d", m, h, log.HighWatermark(), log.Durable())
+	}
+}

@@ -79,9 +79,6 @@ func (m *machine) replicaState(h *history) (r replicaState, err error) {
 	if stored.End != r.end || log.HighWatermark() != r.end {
 		return r, fmt.Errorf("the log ends at %d, its files at %d, and the high watermark is %d", r.end, stored.End, log.HighWatermark())
 	}
-	if *r.live.leader == m.id && !m.s.WriteCaching && log.Durable() < r.end {
-		return r, fmt.Errorf("the leader has synced only up to offset %d of %d", log.Durable(), r.end)
-	}
 	epochs := excuse.Check("C2 epochs keep a batch").Unless("old compaction", !m.cluster.compactsByRules())
 	if err := epochs.Filter(h.EpochsBegin(stored, r.start)); err != nil {
 		return r, err

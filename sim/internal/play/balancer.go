@@ -43,7 +43,7 @@ func (sc *scenario) balancerSettings() []string {
 }
 
 // judgeMove wants the balancer to move only what it was asked to, and to leave an operator's reassignment alone.
-func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *metadata.Partition) {
+func (c *cluster) judgeMove(name string, isInternal bool, before *metadata.Image, old, next *metadata.Partition) {
 	target := except(next.Replicas, next.Removing)
 	if slices.Equal(except(old.Replicas, old.Removing), target) {
 		c.operatorMoved = c.operatorMoved || next.Pinned() && !old.Pinned() // a reassignment to the present replicas
@@ -69,6 +69,8 @@ func (c *cluster) judgeMove(name string, before *metadata.Image, old, next *meta
 		broken = "" // The balancer cancels its own move or a part of it, and a complete replica cannot be dropped yet.
 	case old.Reassigning():
 		broken = "has changed a running reassignment"
+	case isInternal && len(next.Removing) == 0 && len(target) <= replicas:
+		// A coordinator's topic was created before all brokers had started, and gets its missing replicas.
 	case len(target) != len(old.Replicas):
 		broken = "has changed the number of replicas"
 	case c.sim.Balancer == "off" && !slices.ContainsFunc(next.Removing, drained):

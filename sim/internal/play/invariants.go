@@ -140,7 +140,7 @@ func (c *cluster) judgeTopic(d metadata.TopicDelta, before *metadata.Image, by *
 		if excuse.Check("partitions change by the rules").Fails(broken != "") {
 			c.sim.failf("%s: %s-%d went from %+v to %+v", broken, d.New.Name, n, *old, *next)
 		}
-		c.judgeMove(fmt.Sprint(d.New.Name, "-", n), before, old, next)
+		c.judgeMove(fmt.Sprint(d.New.Name, "-", n), d.New.Internal, before, old, next)
 		if h != nil {
 			c.judgePartition(h, d.New, old, next)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -248,6 +249,26 @@ func TestFollowerReportsNoPositionDuringItsSync(t *testing.T) {
 		}
 		if at, err := p.position(epoch); err != nil || at.Offset != 1 {
 			t.Errorf("after the sync: %+v, %v", at, err)
+		}
+	})
+}
+
+func TestHandoverWaitsForTheLeadersOwnSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 1, nil, defaults)
+		defer close(s.release)
+		p, elapsed := s.parts[0], time.Duration(0)
+		p.env.elapsed = func() time.Duration { return elapsed }
+		produce(t, p, 1)
+		part := &metadata.Partition{Leader: 1, Replicas: []int32{2, 1}, ISR: []int32{1, 2}, Adding: []int32{2}, Removing: []int32{1}}
+		if _, err := p.assign(assignment{leader: 1, leaderEpoch: 1, partitionEpoch: 100, replicas: part.Replicas, isr: part.ISR, moving: part}); err != nil {
+			t.Fatal(err)
+		}
+		confirm(t, p)
+		for ; elapsed <= longestSeal; elapsed += firstHandoverTime {
+			if _, asks := p.proposal(); asks || p.NeedsConfirmation() != (elapsed < longestSeal) {
+				t.Fatalf("after %v: asks to be replaced: %t, sealed: %t", elapsed, asks, p.NeedsConfirmation())
+			}
 		}
 	})
 }

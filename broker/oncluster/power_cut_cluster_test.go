@@ -2,11 +2,13 @@ package oncluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -41,6 +43,29 @@ func TestTransactionsSurviveAPowerCut(t *testing.T) {
 			}
 			t.Error("no transaction was torn with the setting, so these power cuts prove nothing")
 		})
+	})
+}
+
+// Any replica may lead after the power cut, so each must have synced the purge.
+func TestPurgeSurvivesAPowerCut(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopic("wages", 1, 3)
+		for cut := range int64(5) {
+			c.AwaitISR("wages", 3)
+			c.Produce("wages", "purged", "kept")
+			start := 2*cut + 1
+			purged, err := kadm.NewClient(c.Client()).DeleteRecords(t.Context(), kadm.Offsets{"wages": {0: {Topic: "wages", At: start}}})
+			if err = errors.Join(err, purged.Error()); err != nil {
+				t.Fatal(err)
+			}
+			c.CutPower(uint64(cut))
+			c.StartTogether([]int32{1, 2, 3})
+			c.AwaitISR("wages", 3)
+			starts, err := kadm.NewClient(c.Client()).ListStartOffsets(t.Context(), "wages")
+			if got := starts["wages"][0]; err != nil || got.Offset != start {
+				t.Fatalf("after power cut %d, the log starts at %+v, want %d: %v", cut, got, start, err)
+			}
+		}
 	})
 }
 

@@ -722,7 +722,9 @@ func (f *fetcher) handle(ctx context.Context, n *followed, got *Fetched) error {
 	case got.StartOver != compaction.None:
 		err = n.p.startOver(n.epoch, n.at.Offset, got.StartOver)
 	case got.Diverging != nil:
-		err = f.truncate(n, *got.Diverging)
+		if err = f.truncate(n, *got.Diverging); err == nil && f.cfg.kind == linkFetcher {
+			n.p.lowerSourceEnd(got.HighWatermark)
+		}
 	default:
 		if got.LogStart == n.at.Offset {
 			if err = n.p.adoptProducers(ctx, n.at); err != nil {

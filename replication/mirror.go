@@ -259,6 +259,18 @@ func (l *leadership) noteMirrorTruncation(start, end int64) {
 	}
 }
 
+// lowerSourceEnd takes the high watermark of a response that has reported a divergence. A fetch session does not repeat it, so the shadow
+// would count as behind until somebody writes to the source.
+func (p *Partition) lowerSourceEnd(highWatermark int64) {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.leadership.Load(); l != nil && l.copying != nil && highWatermark >= 0 {
+		l.copying.sourceEnd = min(l.copying.sourceEnd, highWatermark)
+	}
+}
+
 // notEnded is the end of an epoch that may still go on at the source.
 const notEnded = math.MaxInt64
 

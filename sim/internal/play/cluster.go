@@ -114,6 +114,9 @@ func (c *cluster) healthy() error {
 		}
 		for i, p := range t.Partitions {
 			want := max(s.replicasOf(t), len(p.Replicas)-len(p.Removing)) // operators add replicas
+			if t.Internal && img.DeletionPaused() {
+				want = len(p.Replicas) - len(p.Removing) // a restore point may be older than the completion, and the balancer waits for the operator
+			}
 			if p.Leader < 0 || len(p.ISR) != want || len(p.Replicas) != want || len(p.Adding) > 0 {
 				return fmt.Errorf("%s-%d should have %d replicas in sync: %+v", t.Name, i, want, *p)
 			}

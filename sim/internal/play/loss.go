@@ -45,7 +45,8 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 // hasGivenUpSafety tells whether a disaster has had one of the documented causes of a loss. Power cuts are none.
 func (c *cluster) hasGivenUpSafety(t *metadata.Topic, old *metadata.Partition) bool {
 	isAway := func(id int32) bool { return !c.machine(id).isUp() }
-	timedOut := time.Since(c.disaster.began) >= c.sim.RecoveryTimeout && slices.ContainsFunc(old.Replicas, isAway)
+	timeout := c.sim.RecoveryTimeout
+	timedOut := timeout != defaultRecoveryTimeout && time.Since(c.disaster.began) >= timeout && slices.ContainsFunc(old.Replicas, isAway)
 	return !excuse.Check("P3 power cuts lose nothing").Unless("write caching", c.sim.commitsUnsynced()).
 		Unless("lost files", slices.ContainsFunc(c.brokers(), (*machine).hasLostFiles)).Unless("unclean election", c.mayBeUnclean(t)).
 		Unless("unregistered broker", c.disaster.unregisters).Unless("absent replica", timedOut).Fails(true)

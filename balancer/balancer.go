@@ -1,5 +1,5 @@
 // Package balancer moves replicas: off brokers that are drained or lost, off disks that fill, and onto new brokers. It also
-// changes replication factors (factor.go), and adds the replicas that topics lack because the cluster was smaller (completion.go).
+// changes replication factors (factor.go), and lets default factors follow the size of the cluster (completion.go, shrinking.go).
 //
 // Every node that can be the controller runs one Balancer.Run, and so knows since when brokers are up or down. Only the active
 // controller collects sizes, plans (package metadata/balance), and begins and cancels moves. What it decides is in the pure

@@ -50,7 +50,7 @@ func movesToCancel(h *history, s *brokerReports, p permits, now time.Time) (canc
 	}
 	for _, id := range h.moveIDs() {
 		t, part := partitionOf(h.img, id)
-		if part == nil || len(h.moves[id].joining) == 0 || len(cancels) == maxStarts {
+		if part == nil || len(h.moves[id].joining) == 0 && !part.DrainShrinks() || len(cancels) == maxStarts {
 			continue
 		}
 		if c := in.whyCancel(id, t, part); c.why != "" {
@@ -143,6 +143,8 @@ func (in *inspection) whyUnwanted(id metadata.PartitionID, t *metadata.Topic, pa
 		return "a new replica is on a broker that is being emptied"
 	case move.reason.Optional() && part.MoveWaits() && (draining || !sameBrokers(without(move.leaving, p.high), move.leaving)):
 		return "it keeps a spare copy on a broker that has to give up replicas" // a move for that reason need not wait
+	case part.DrainShrinks() && len(without(part.ISR, part.Removing)) < targetFactor(part):
+		return "a replica that would remain is out of sync"
 	case draining, move.reason == balance.ForFactor && (!t.DefaultFactor || isInternal(t)):
 		return ""
 	case move.reason == balance.ForDrain:

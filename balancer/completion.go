@@ -76,14 +76,14 @@ func (p *permits) completesInternalTopics(img *metadata.Image) bool {
 	})
 }
 
-// fitMinISRs keeps the min.insync.replicas of the coordinators' topics in step with their replicas. It returns when to try again, or zero.
+// fitMinISRs keeps the min.insync.replicas of the internal topics in step with their replicas. It returns when to try again, or zero.
 func (b *Balancer) fitMinISRs(ctx context.Context) (due time.Time) {
 	if !b.isController(b.history.img) {
 		return time.Time{}
 	}
 	for _, internal := range metadata.InternalTopics() {
 		t := b.history.img.Topic(internal.Name)
-		if t == nil || internal.MinISRKey == "" || b.history.img.IsShadow(t) {
+		if t == nil || internal.MinISRKey == "" && t.Name != metadata.SchemasTopic || b.history.img.IsShadow(t) {
 			continue
 		}
 		op, needed := b.permits.minISRChange(b.history.img, t)
@@ -105,13 +105,21 @@ func (b *Balancer) fitMinISRs(ctx context.Context) (due time.Time) {
 	return due
 }
 
-// minISRChange follows metadata.InternalSettings.OwnMinISR. The default goes as soon as a second replica is being added, and returns
-// only when each partition has one replica to spare. Any other value of the topic is an operator's, and stays.
+// minISRChange follows metadata.InternalSettings.OwnMinISR. The default goes as soon as a second replica is being added or a drain is
+// about to drop the third, and returns only when each partition has one replica to spare. Any other value of the topic is an operator's,
+// and stays. The minimum of metadata.SchemasTopic is raised by its leader.
 func (p *permits) minISRChange(img *metadata.Image, t *metadata.Topic) (_ metadata.ConfigOp, needed bool) {
+	shrinks := p.shrinksBelowThree(img, t)
+	if t.Name == metadata.SchemasTopic {
+		return metadata.ConfigOp{Key: minISRKey, Value: new("1")}, shrinks && hasMinISRForThree(img, t)
+	}
 	s, known := img.InternalSettings(t.Partitions[0].Leader)[t.Name]
 	factor, inSync := 0, len(t.Partitions[0].ISR)
 	for _, part := range t.Partitions {
 		factor, inSync = max(factor, targetFactor(part)), min(inSync, len(without(part.ISR, part.Removing)))
+	}
+	if shrinks {
+		factor = metadata.FullFactor - 1 // a single replica needs no minimum of its own either
 	}
 	wanted := s.OwnMinISR(factor)
 	if own, has := text.IntValue(t.Configs[minISRKey]); has {

@@ -28,13 +28,16 @@ const maxRaisedTopics = 10_000
 type completion struct {
 	Setting  string `json:"setting"`
 	Replicas int    `json:"replicas"`
+	// Unset says that Replicas is the default for the cluster's size.
+	Unset bool `json:"unset,omitempty"`
 }
 
 // ChangeFactor changes the replication factor of topics, or nothing if the response has obstacles.
 func (b *Balancer) ChangeFactor(ctx context.Context, req balance.FactorRequest) (*balance.FactorChange, error) {
 	completed := map[string]completion{}
 	for _, t := range metadata.InternalTopics() {
-		completed[t.Name] = completion{t.FactorKey, cmp.Or(b.Config.IntIfSet(t.FactorKey), b.Cluster.Image().DefaultFactor(t.Name))}
+		set := b.Config.IntIfSet(t.FactorKey)
+		completed[t.Name] = completion{t.FactorKey, cmp.Or(set, b.Cluster.Image().DefaultFactor(t.Name)), set == 0}
 	}
 	r, err := b.send(ctx, command{Ask: askFactor, Factor: req, Completed: completed})
 	return r.Factor, err
@@ -71,6 +74,10 @@ func (b *Balancer) changeFactor(ctx context.Context, c command) (response, error
 	if err != nil {
 		return response{}, err
 	}
+	kept := keptAtDefault(topics, c)
+	for _, name := range kept {
+		delete(topics, name)
+	}
 	factors := map[string]int{}
 	maps.Copy(factors, img.BalancerMemory().Factors)
 	var ids []metadata.ID
@@ -81,6 +88,7 @@ func (b *Balancer) changeFactor(ctx context.Context, c command) (response, error
 		return response{}, rpc.Errorf(kerr.InvalidRequest, "at most %d topics can get more replicas at a time; name fewer topics", maxRaisedTopics)
 	}
 	change := b.checkFactor(topics, req.Replicas, c.Completed)
+	change.Kept = kept
 	if why := b.permits.settings.keepsLogs(img); why != "" && change.Removed > 0 {
 		return response{}, rpc.Errorf(kerr.PolicyViolation, "no replica can be removed, because %s", why)
 	}
@@ -99,6 +107,19 @@ func (b *Balancer) changeFactor(ctx context.Context, c command) (response, error
 	}
 	change.Accepted = true
 	return response{Factor: change}, b.removeReplicas(ctx, topics, req)
+}
+
+// keptAtDefault returns the internal topics that a request for all topics leaves alone, because they would grow again to a factor
+// that nobody has set.
+func keptAtDefault(topics map[string]*metadata.Topic, c command) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Completed)) {
+		t, to := topics[name], c.Completed[name]
+		if c.Factor.All && t != nil && to.Unset && c.Factor.Replicas < to.Replicas &&
+			slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return !p.Pinned() && presentFactor(p) > c.Factor.Replicas }) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func namedTopics(img *metadata.Image, req balance.FactorRequest) (map[string]*metadata.Topic, error) {
@@ -122,7 +143,7 @@ func namedTopics(img *metadata.Image, req balance.FactorRequest) (map[string]*me
 // checkFactor says what a request would change, and what keeps it from that. completed is that of the command.
 func (b *Balancer) checkFactor(topics map[string]*metadata.Topic, factor int, completed map[string]completion) *balance.FactorChange {
 	img, change := b.history.img, &balance.FactorChange{Topics: []balance.TopicFactor{}, Waiting: b.permits.stop}
-	staying := len(slices.DeleteFunc(slices.Clone(img.Brokers()), func(b *metadata.Broker) bool { return b.Mode == metadata.ModeDrain }))
+	staying := len(b.permits.staying)
 	var obstacles []balance.Obstacle
 	permitted := map[string]*metadata.Topic{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
@@ -132,7 +153,7 @@ func (b *Balancer) checkFactor(topics map[string]*metadata.Topic, factor int, co
 			continue
 		}
 		p, why := t.Partitions[at], ""
-		old, minISR := presentFactor(p), b.minISROf(t, p.Leader)
+		old, minISR := presentFactor(p), b.permits.minISROf(img, t, p.Leader)
 		change.Topics = append(change.Topics, balance.TopicFactor{Topic: name, Old: old, MinISR: minISR})
 		ruleProblem := factorRuleProblem(img, t, factor)
 		switch c := completed[name]; {
@@ -144,6 +165,10 @@ func (b *Balancer) checkFactor(topics map[string]*metadata.Topic, factor int, co
 			why = fmt.Sprintf("min.insync.replicas is %d. Lower that setting first.", minISR)
 		case factor < old && factor < c.Replicas && c.Replicas <= staying && !p.Pinned():
 			why = fmt.Sprintf("The balancer would add the replicas again, because %s is %d. Lower that setting in the brokers' files first.", c.Setting, c.Replicas)
+			if c.Unset {
+				why = fmt.Sprintf("The balancer would add the replicas again, because the default is %d. A drain lowers it by itself. "+
+					"To keep fewer replicas on these brokers, put %s=%d in their files first.", c.Replicas, c.Setting, factor)
+			}
 		default:
 			permitted[name] = t
 			continue
@@ -175,9 +200,9 @@ func factorRuleProblem(img *metadata.Image, t *metadata.Topic, factor int) strin
 }
 
 // minISROf also asks for the default of a leader, because a separate controller's file may lack the setting.
-func (b *Balancer) minISROf(t *metadata.Topic, leader int32) int {
-	minISR := b.permits.settings.minISR(t)
-	if ofLeader, ok := text.IntValue(b.history.img.TopicDefaults(leader)[minISRKey]); ok && t.Configs[minISRKey] == "" {
+func (p *permits) minISROf(img *metadata.Image, t *metadata.Topic, leader int32) int {
+	minISR := p.settings.minISR(t)
+	if ofLeader, ok := text.IntValue(img.TopicDefaults(leader)[minISRKey]); ok && t.Configs[minISRKey] == "" {
 		return max(minISR, ofLeader)
 	}
 	return minISR

@@ -79,6 +79,10 @@ func hide(topic *string, sees func(topic string) bool) {
 	}
 }
 
+func topicsSeen(all []string, sees func(topic string) bool) []string {
+	return slices.DeleteFunc(all, func(topic string) bool { return sees != nil && !sees(topic) })
+}
+
 func obstaclesSeen(all []balance.Obstacle, sees func(topic string) bool) []balance.Obstacle {
 	return slices.DeleteFunc(all, func(o balance.Obstacle) bool { return sees != nil && !sees(o.Topic) })
 }
@@ -112,7 +116,8 @@ func (b API) CheckDrain(ctx context.Context, who auth.Requester, brokers []int32
 	if err != nil {
 		return nil, err
 	}
-	check.Obstacles = obstaclesSeen(check.Obstacles, b.Seen(who))
+	sees := b.Seen(who)
+	check.Obstacles, check.ShrinkingTopics = obstaclesSeen(check.Obstacles, sees), topicsSeen(check.ShrinkingTopics, sees)
 	return check, nil
 }
 
@@ -137,6 +142,7 @@ func (b API) changeFactor(r *http.Request, who auth.Requester) (any, error) {
 		return nil, err
 	}
 	if sees := b.Seen(who); req.All {
+		change.Kept = topicsSeen(change.Kept, sees)
 		for i := range change.Topics {
 			hide(&change.Topics[i].Topic, sees)
 		}

@@ -117,6 +117,8 @@ type permits struct {
 	// lasting and nextLasting are the results of countLastingBrokers.
 	lasting     int
 	nextLasting time.Time
+	// staying are the registered brokers that are not being drained.
+	staying []int32
 	// back are the brokers that get their healed replicas again.
 	back               []int32
 	settingsComparison *balance.Likeness
@@ -135,6 +137,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	p := permits{settings: s, stop: s.stopped(img), Settings: balance.Settings{HighPercent: s.highPercent, IgnoreDifferences: s.ignoreDifferences}}
 	p.settingsComparison, p.differences = h.compareBrokers()
 	p.lasting, p.nextLasting = countLastingBrokers(h, s.minUptime, now)
+	p.staying = stayingBrokers(img)
 	raising := len(img.BalancerMemory().Factors) > 0 || p.completesInternalTopics(img)
 	p.plans = p.stop == "" && (raising || s.mode != balance.ModeOff && len(img.Brokers()) > 1 || slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		return b.Mode == metadata.ModeDrain && img.ReplicaCount(b.ID) > 0
@@ -151,7 +154,7 @@ func permitsAt(h *history, reports *brokerReports, s settings, now time.Time) pe
 	for _, b := range img.Brokers() {
 		marks = append(marks, reports.space(img, b.ID, p.HighPercent).HighPercent)
 	}
-	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, p.lasting, s.mode)
+	p.basis = fmt.Sprint(p.Settings, marks, p.lost, p.lostDirs, p.stalled, p.high, p.highDirs, p.unfreed, p.back, p.differences, reports.silent, p.lasting, p.staying, s.mode)
 	return p
 }
 

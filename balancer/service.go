@@ -198,22 +198,13 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 		}
 		check.Replicas += img.ReplicaCount(id)
 	}
-	cluster := b.view(b.permits, now)
-	for i := range cluster.Partitions {
-		cluster.Partitions[i].Factor = 0 // a drain comes first
-	}
-	former := slices.Clone(cluster.Brokers)
-	for i := range cluster.Brokers {
-		broker := &cluster.Brokers[i]
-		broker.Draining = broker.Draining || slices.Contains(brokers, broker.ID)
-	}
+	proposed := b.permits
+	proposed.staying = without(proposed.staying, brokers)
+	cluster := b.drainView(proposed, now)
 	// What passes by itself must not hide that there is no place for a replica.
 	settings := balance.Settings{HighPercent: b.permits.HighPercent, IgnoreDifferences: b.permits.IgnoreDifferences}
 	passing := balance.Plan(cluster, settings).Obstacles
-	for i := range cluster.Partitions {
-		cluster.Partitions[i].Moving, cluster.Partitions[i].Blocked, cluster.Partitions[i].Avoid = false, "", nil
-	}
-	result := balance.Plan(cluster, settings)
+	result := balance.Plan(withoutPassingObstacles(cluster), settings)
 	elsewhere := func(o balance.Obstacle) bool { return !slices.Contains(brokers, o.Broker) }
 	ofOtherDrains := func(all []balance.Obstacle) []balance.Obstacle {
 		return slices.DeleteFunc(slices.Clone(all), func(o balance.Obstacle) bool { return !elsewhere(o) || !isDraining(img, o.Broker) })
@@ -221,7 +212,7 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 	others := ofOtherDrains(result.Obstacles)
 	lasting := slices.DeleteFunc(result.Obstacles, elsewhere)
 	// The plan may have given the last place to these brokers' replicas, at the cost of an earlier drain.
-	if cluster.Brokers = former; len(others) > 0 && len(others) > len(ofOtherDrains(balance.Plan(cluster, settings).Obstacles)) {
+	if len(others) > 0 && len(others) > len(ofOtherDrains(balance.Plan(withoutPassingObstacles(b.drainView(b.permits, now)), settings).Obstacles)) {
 		lasting = append(lasting, others...)
 	}
 	passing = slices.DeleteFunc(passing, func(o balance.Obstacle) bool {
@@ -239,5 +230,27 @@ func (b *Balancer) checkDrain(brokers []int32, now time.Time) (response, error) 
 	nameObsoleteLogs(img, b.reports, lasting)
 	check.Possible, check.Blocked, check.Obstacles = len(lasting) == 0, len(lasting)+len(passing), firstOf(append(lasting, passing...))
 	check.Bytes, check.SecondsLeft = bytesOf(moves), secondsForAll(img, b.permits.settings.throttle, moves)
+	shrinking := shrinkingTopics(cluster, brokers)
+	check.Shrinking, check.ShrinkingTopics = len(shrinking), firstOf(shrinking)
 	return response{Drain: check}, nil
+}
+
+// drainView is the view without higher replication factors, because a drain comes first.
+func (b *Balancer) drainView(p permits, now time.Time) balance.Cluster {
+	c := b.view(p, now)
+	for i := range c.Partitions {
+		c.Partitions[i].Factor = 0
+	}
+	return c
+}
+
+// withoutPassingObstacles changes the partitions of c.
+func withoutPassingObstacles(c balance.Cluster) balance.Cluster {
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if p.Moving, p.Blocked, p.Avoid = false, "", nil; p.Shrinking != nil {
+			p.Shrinking.OutOfSync = nil
+		}
+	}
+	return c
 }

@@ -124,7 +124,7 @@ func movesToStart(h *history, s *brokerReports, p permits, queue []balance.Move,
 		starts = append(starts, decision{planned: m, Move: metadata.Move{
 			PartitionID: metadata.PartitionID{Topic: t.ID, Partition: m.Partition}, PartitionEpoch: part.PartitionEpoch, Replicas: m.To, Reason: string(m.Reason),
 			Temporary:     m.Reason == balance.ForHealing && (part.Pinned() || p.settings.mode != balance.ModeFull), // evening out refills the broker otherwise
-			ChangesFactor: m.Reason == balance.ForFactor,
+			ChangesFactor: len(m.To) != len(m.From),
 		}})
 	}
 	return starts, rest, outdated
@@ -144,6 +144,9 @@ func fits(img *metadata.Image, p permits, t *metadata.Topic, m balance.Move) boo
 	}
 	switch m.Reason {
 	case balance.ForDrain, balance.ForHealing:
+		if len(m.To) < len(m.From) {
+			return p.mayShrink(img, t, m)
+		}
 		return slices.ContainsFunc(leaving, mustLeave) && (!part.Pinned() || len(slices.DeleteFunc(slices.DeleteFunc(leaving, mustLeave), returns)) == 0)
 	case balance.ForSpace:
 		return p.Space && !part.Pinned()

@@ -19,7 +19,7 @@ func (b *Balancer) view(p permits, now time.Time) balance.Cluster {
 	for _, from := range h.img.Brokers() {
 		_, reported := s.reports[from.ID]
 		broker := h.withTraits(from, s.space(h.img, from.ID, p.HighPercent))
-		broker.Rack, broker.Cordoned, broker.Draining = from.Rack, from.Cordoned, from.Mode == metadata.ModeDrain
+		broker.Rack, broker.Cordoned, broker.Draining = from.Rack, from.Cordoned, p.isLeaving(h.img, from.ID)
 		broker.Down = !takesReplicas(from) && !from.Cordoned || !isUp(from) || !reported || slices.Contains(s.silent, from.ID) || h.inCrashLoop(from.ID, now)
 		broker.Full, broker.Outgoing = isFull(from), p.unfreed[from.ID]
 		broker.Lost, broker.High = slices.Contains(p.lost, from.ID), slices.Contains(p.high, from.ID)
@@ -72,7 +72,7 @@ func (b *Balancer) partitionView(allowed permits, t *metadata.Topic, id metadata
 	p := balance.Partition{
 		Topic: t.Name, Number: id.Partition, Size: b.reports.sizes[id], Replicas: from.Replicas, Pinned: from.Pinned(), Moving: from.MoveReason != "",
 		UnderReplicated: len(from.ISR) < len(from.Replicas), Resting: now.Before(h.moved[id].Add(restAfterMove)), Avoid: h.avoids(id, now),
-		TopicConfigs: t.Configs, Internal: isInternal(t),
+		TopicConfigs: t.Configs, Internal: isInternal(t), Shrinking: allowed.shrinkingOf(h.img, t, id.Partition),
 	}
 	for _, broker := range from.Replicas {
 		if allowed.isLostReplica(h.img, id, from, broker) {

@@ -115,7 +115,7 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 	}
 	slices.Sort(changed)
 	if a.Resource == (ConfigResource{Type: ConfigTopic, Name: SchemasTopic}) {
-		if problem := guardSchemasConfigs(img.Topic(SchemasTopic), env.Rules, next); problem != "" {
+		if problem := guardSchemasConfigs(img, env.Rules, next); problem != "" {
 			r.fail(kerr.InvalidConfig, problem)
 			return
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // A replication factor that nobody has set is three, or the number of brokers if that is lower. A topic that took this default has
-// Topic.DefaultFactor, and the balancer adds its missing replicas when the cluster grows. No replica is removed when a cluster shrinks.
+// Topic.DefaultFactor, and the balancer adds its missing replicas when the cluster grows. Only a drain takes them away again.
 
 // FullFactor is the default replication factor in a cluster with enough brokers.
 const FullFactor = 3

@@ -81,6 +81,11 @@ func (p *Partition) MoveWaits() bool {
 	return p.MoveReason != "" && p.Reassigning() && len(p.ISR) < len(p.Replicas) && len(without(p.Joining(), p.ISR)) == 0
 }
 
+// DrainShrinks says that a drain is dropping replicas without adding any. It ends only while all remaining replicas are in sync.
+func (p *Partition) DrainShrinks() bool {
+	return p.MoveReason == "drain" && len(p.Adding) == 0 && len(p.Removing) > 0
+}
+
 // keepsSpareCopy says that a move which only evens out the cluster has to keep its old replica: that replica is in sync, and one that
 // stays is not. The reasons are those of package balance.
 func (p *Partition) keepsSpareCopy() bool {

@@ -42,7 +42,8 @@ func asSchemasTopic(t *NewTopic, r *TopicResult) (ok bool) {
 
 // guardSchemasConfigs says why SchemasTopic cannot get the configs next, or "". A cleanup policy that the change removes
 // becomes the default of this topic, not that of the brokers. A value that does not change is never a problem.
-func guardSchemasConfigs(t *Topic, rules ConfigRules, next map[string]string) (problem string) {
+func guardSchemasConfigs(img *Image, rules ConfigRules, next map[string]string) (problem string) {
+	t := img.Topic(SchemasTopic)
 	switch policy, set := next[schemasPolicyKey]; {
 	case policy == t.Configs[schemasPolicyKey]:
 	case !set:
@@ -50,7 +51,7 @@ func guardSchemasConfigs(t *Topic, rules ConfigRules, next map[string]string) (p
 	case strings.TrimSpace(policy) != schemasPolicy:
 		return schemasNeedPolicy
 	}
-	least := SchemasMinISR(t, rules.SchemasMinISR)
+	least := SchemasMinISR(img, rules.SchemasMinISR)
 	if n, ok := text.IntValue(next[minISRKey]); ok && n < least && next[minISRKey] != t.Configs[minISRKey] {
 		return fmt.Sprintf("The topic %s must have min.insync.replicas=%d or more while %d replicas are in sync. "+
 			"To allow less, lower transaction.state.log.min.isr.", SchemasTopic, least, len(t.Partitions[0].ISR))
@@ -59,11 +60,13 @@ func guardSchemasConfigs(t *Topic, rules ConfigRules, next map[string]string) (p
 }
 
 // SchemasMinISR returns the lowest min.insync.replicas that SchemasTopic may have now: the wanted value, as far as one more
-// replica can fail. An operator who has lost replicas can therefore lower the minimum until they are back.
-func SchemasMinISR(t *Topic, wanted int) int {
-	p := t.Partitions[0]
+// replica can fail. An operator who has lost replicas can therefore lower the minimum until they are back. Replicas on drained
+// brokers do not count, because they may be dropped. The topic must exist.
+func SchemasMinISR(img *Image, wanted int) int {
+	p := img.Topic(SchemasTopic).Partitions[0]
 	if p.Reassigning() { // The ISR may have more replicas than will stay.
 		return 1
 	}
-	return max(1, min(wanted, len(p.ISR)-1))
+	staying := keep(p.ISR, func(id int32) bool { return img.BrokerMode(id) != ModeDrain })
+	return max(1, min(wanted, len(staying)-1))
 }

@@ -67,8 +67,8 @@ func TestReplicationFactorGoesUpAndDown(t *testing.T) {
 		c.under(20_000, func() {
 			awaitFactor("t", 4)
 			awaitFactor(metadata.OffsetsTopic, 4)
-			change := post(`{"all":true,"replicas":2,"allowRemoval":true}`)
-			if change.Accepted || change.Blocked != 1 || !strings.Contains(change.Obstacles[0].Message, "offsets.topic.replication.factor is 3") {
+			change := post(`{"topics":["t","__consumer_offsets"],"replicas":2,"allowRemoval":true}`)
+			if change.Accepted || change.Blocked != 1 || !strings.Contains(change.Obstacles[0].Message, "put offsets.topic.replication.factor=2") {
 				t.Fatalf("an internal topic below its setting: %+v", change)
 			}
 			if change := post(`{"topics":["t"],"replicas":2,"allowRemoval":true}`); change.Removed != 4*2 {

@@ -85,6 +85,18 @@ type Partition struct {
 	OutOfSync []int32
 	// Internal says that the brokers keep the topic for themselves. Its missing replicas may fill a disk as far as a drain does.
 	Internal bool
+	// Shrinking is set if the partition has a default replication factor, and a drain leaves fewer brokers than it has replicas.
+	Shrinking *Shrinking
+}
+
+// Shrinking lets a drain drop the replicas for which no broker is left.
+type Shrinking struct {
+	// Factor is the number of replicas afterwards.
+	Factor int
+	// Problem says in sentences what forbids that factor, or is empty.
+	Problem string
+	// OutOfSync are the remaining replicas that the drain has to wait for.
+	OutOfSync []int32
 }
 
 // Return undoes healing: the replica on broker From belongs on broker To.

@@ -74,9 +74,14 @@ func (p *planner) raise(t *part) {
 		first := int(t.Number) % len(t.on)
 		t.on = slices.Concat(t.on[first:], t.on[:first])
 	}
-	moving := *t.Partition // the later steps leave the partition alone, and the input stays unchanged
+	p.markResized(t, ForFactor)
+}
+
+// markResized makes the later steps leave a partition alone whose number of replicas has changed.
+func (p *planner) markResized(t *part, reason Reason) {
+	moving := *t.Partition // the input stays unchanged
 	moving.Moving = true
-	t.Partition, t.reason = &moving, ForFactor
+	t.Partition, t.reason = &moving, reason
 	p.changes++
 }
 

@@ -393,7 +393,7 @@ func (t *part) asMove() (m Move, changed bool) {
 	}
 	m = Move{Topic: t.Topic, Partition: t.Number, From: t.Replicas, To: make([]int32, len(t.on)), Reason: ForLeaders}
 	if len(t.on) < len(t.Replicas) {
-		m.Reason = ForFactor
+		m.Reason = t.reason
 	}
 	for at, b := range t.on {
 		if m.To[at] = b.ID; !slices.Contains(t.Replicas, b.ID) {

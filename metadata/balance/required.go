@@ -2,25 +2,66 @@ package balance
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
 // evacuate moves the replicas that are on draining or lost brokers, or in lost log directories.
 func (p *planner) evacuate() {
 	p.eachPartition(false, func(t *part) {
+		surplus := t.surplus()
 		for at := range t.on {
 			r := replica{t, at}
 			switch reason := r.mustLeave(); {
 			case reason == "" || t.Moving:
 			case t.Blocked != "":
 				p.block(r, t.Blocked)
+			case slices.Contains(surplus, t.on[at]):
+				p.blockSurplus(r)
 			case reason == ForHealing && p.Outage && !t.UnderMinISR:
 				p.block(r, Outage)
 			default:
 				p.replace(r, reason)
 			}
 		}
+		p.dropSurplus(t, surplus)
 	})
+}
+
+// surplus returns the draining brokers whose replicas have no broker left to go to.
+func (t *part) surplus() []*broker {
+	if t.Shrinking == nil || len(t.on) <= t.Shrinking.Factor {
+		return nil
+	}
+	draining := slices.DeleteFunc(slices.Clone(t.on), func(b *broker) bool { return !b.Draining })
+	return draining[max(0, len(draining)-(len(t.on)-t.Shrinking.Factor)):]
+}
+
+// blockSurplus notes an obstacle if a replica of the surplus has to stay.
+func (p *planner) blockSurplus(r replica) {
+	switch s := r.Shrinking; {
+	case s.Problem != "":
+		p.blockWith(r, TooFewBrokers, s.Problem)
+	case len(s.OutOfSync) > 0:
+		p.blockWith(r, OutOfSync, fmt.Sprintf("No broker is left for the replica, and it is not dropped while broker %d is out of sync. "+
+			"Start or repair that broker, or drain it.", s.OutOfSync[0]))
+	}
+}
+
+// dropSurplus lowers the replication factor, in a move of its own after the other replicas have moved.
+func (p *planner) dropSurplus(t *part, surplus []*broker) {
+	if len(surplus) == 0 || t.Moving || t.Blocked != "" || t.reason != "" || t.Shrinking.Problem != "" || len(t.Shrinking.OutOfSync) > 0 {
+		return
+	}
+	remaining := slices.DeleteFunc(slices.Clone(t.on), func(b *broker) bool { return b.Draining })
+	if len(remaining) != t.Shrinking.Factor {
+		return
+	}
+	for _, b := range surplus {
+		b.count, b.ofTopic, b.bytes, b.shed = b.count-1, b.ofTopic-1, b.bytes-t.Size, b.shed+t.Size
+	}
+	t.on = remaining
+	p.markResized(t, ForDrain)
 }
 
 // replace moves a replica that must leave, to the rack with the fewest other replicas if possible. A drain waits rather than take a

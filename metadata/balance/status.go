@@ -182,6 +182,9 @@ type DrainCheck struct {
 	SecondsLeft int64      `json:"seconds"`
 	Blocked     int        `json:"blocked"`
 	Obstacles   []Obstacle `json:"obstacles"`
+	// Shrinking counts the topics with a default replication factor that will have fewer replicas, and ShrinkingTopics names the first.
+	Shrinking       int      `json:"shrinking,omitempty"`
+	ShrinkingTopics []string `json:"shrinkingTopics,omitempty"`
 }
 
 // FactorRequest is the body of POST /balance/replicas. It names either some topics or all.
@@ -196,6 +199,8 @@ type FactorRequest struct {
 
 // FactorChange is the response of POST /balance/replicas.
 type FactorChange struct {
+	// Kept are the internal topics that a request for all topics leaves at their default replication factor.
+	Kept []string `json:"kept,omitempty"`
 	// Accepted is false if nothing was changed: in a dry run, or because of obstacles.
 	Accepted bool `json:"accepted"`
 	// Topics has the topics that have another replication factor so far.

@@ -58,7 +58,7 @@ func corrections(broker int32, v *config.Values, img *metadata.Image) (ops []met
 	if now.Delete {
 		ops = append(ops, metadata.ConfigOp{Key: "cleanup.policy", Value: new("compact")})
 	}
-	if least := metadata.SchemasMinISR(t, v.Int("transaction.state.log.min.isr")); int(now.MinInsyncReplicas) < least {
+	if least := metadata.SchemasMinISR(img, v.Int("transaction.state.log.min.isr")); int(now.MinInsyncReplicas) < least {
 		ops = append(ops, metadata.ConfigOp{Key: "min.insync.replicas", Value: new(strconv.Itoa(least))})
 	}
 	return ops

@@ -75,10 +75,27 @@ func (t *brokerTask) startDrain(w *webClient, ids []int32) error {
 		return err
 	}
 	fmt.Fprintf(t.out, "draining broker %s: %s with %s to move%s\n", idList(ids), text.Count(check.Replicas, "replica"), text.Size(check.Bytes), within(check.SecondsLeft))
+	if check.Shrinking > 0 {
+		fmt.Fprintf(t.out, "%s with the default replication factor will have fewer replicas until the cluster grows again%s\n",
+			text.Count(check.Shrinking, "topic"), shrinkingNames(&check))
+	}
 	if check.Replicas > 0 {
 		fmt.Fprintf(t.out, "to stop the drain, run: gregor broker resume %s\n", arguments(ids))
 	}
 	return nil
+}
+
+// shrinkingNames is empty if the user may describe none of the topics.
+func shrinkingNames(check *balance.DrainCheck) string {
+	shown := check.ShrinkingTopics[:min(len(check.ShrinkingTopics), 5)]
+	if len(shown) == 0 {
+		return ""
+	}
+	names := ": " + text.OneLine(strings.Join(shown, ", "))
+	if omitted := check.Shrinking - len(shown); omitted > 0 {
+		names += " " + text.AndMore(omitted)
+	}
+	return names
 }
 
 func arguments(ids []int32) string { return strings.ReplaceAll(idList(ids), ",", " ") }

@@ -56,6 +56,9 @@ func (t *factorTask) run(names []string, dry bool) error {
 	if err != nil {
 		return err
 	}
+	if len(change.Kept) > 0 {
+		fmt.Fprintln(t.session.Err, "these internal topics keep the default replication factor, which a drain lowers by itself:", text.OneLine(strings.Join(change.Kept, ", ")))
+	}
 	rows := t.rows(change)
 	if err := t.print(t.cmd.OutOrStdout(), rows, changesTable(rows)); err != nil || len(rows) == 0 {
 		return err
@@ -157,6 +160,10 @@ func (t *factorTask) await() error {
 	if len(rest.Topics) > 0 {
 		return fmt.Errorf("topic %q has another replication factor, because it was created or changed meanwhile; repeat the command", rest.Topics[0].Topic)
 	}
-	fmt.Fprintln(t.session.Err, "all partitions have", text.Count(t.Replicas, "replica"))
+	done := "all partitions have"
+	if len(rest.Kept) > 0 {
+		done = "all other partitions have"
+	}
+	fmt.Fprintln(t.session.Err, done, text.Count(t.Replicas, "replica"))
 	return nil
 }

@@ -25,6 +25,7 @@ func (u *Wakeups) startSyncs(log *storage.Log) {
 		log.StartSyncs()
 		return
 	}
+	u.beforeWriteTo(log) // the log may have moved to another directory since that call
 	u.unsynced = log
 }
 

@@ -37,7 +37,7 @@ type syncer struct {
 	// The other fields belong to run.
 	round    []*Log
 	copied   []copiedTail
-	told SyncRound
+	told     SyncRound
 	credit   int64 // how many bytes the journal may take
 	creditAt time.Time
 }

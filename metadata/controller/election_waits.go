@@ -16,7 +16,9 @@ func (c *Controller) recoveryWait(missing int32, up []int32) bool {
 	if !known {
 		return false
 	}
-	if !c.opts.limitsEveryRecoveryWait && c.leftWithTheOthers(at, up) {
+	if at.awaited || !c.opts.limitsEveryRecoveryWait && c.leftWithTheOthers(at, up) {
+		at.awaited = true
+		c.arrivals[missing] = at
 		return true
 	}
 	since := at.seen

@@ -155,13 +155,9 @@ func (l *Log) syncInSegment(t unsyncedTail) error {
 
 // syncNames flushes all but the active segment of a log that was never flushed, which is usually a follower's. If the replica becomes the
 // leader, its first sync then needs no flush, and the partitions of a failed broker do not all wait for one.
+// Under housekeepingMu.
 func (l *Log) syncNames() {
-	if l.cfg.Load().WriteCaching || l.LogEndOffset() == 0 {
-		return
-	}
-	l.housekeepingMu.Lock()
-	defer l.housekeepingMu.Unlock()
-	if l.parentUnsynced && l.inService() == nil {
+	if l.parentUnsynced && !l.cfg.Load().WriteCaching && l.LogEndOffset() > 0 && l.inService() == nil {
 		_ = l.flush(false) // an error has taken the directory offline, or the next round tries again
 	}
 }

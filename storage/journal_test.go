@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -416,7 +417,10 @@ func TestFullDiskStopsOnlyTheJournal(t *testing.T) {
 	}
 }
 
-func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) {
+// The flush waits a minute for a descriptor, so the time is simulated.
+func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) { synctest.Test(t, testJournalStays) }
+
+func testJournalStays(t *testing.T) {
 	r := newJournalRig(t, 1, 2*journalPage)
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, epochFile) {
@@ -424,7 +428,6 @@ func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) {
 		}
 		return nil
 	})
-	r.logs[0].fs.Close() // so that the flush does not wait for a descriptor
 	for range 5 {
 		r.appendAndSync(0)
 		r.checkPowerCuts()

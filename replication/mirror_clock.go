@@ -133,7 +133,7 @@ func (l *leadership) timestampsAheadMs(log *storage.Log) int64 {
 // Other gaps count whatever the cleanup policy is, because the policy may have changed.
 func firstRemoval(log *storage.Log, records []byte) (offset int64, found bool) {
 	next, compacts := log.LogEndOffset(), log.Config().Compact
-	for b, rest, err := protocol.NextBatch(records); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(records) {
 		ofRestore := !compacts && storage.EndsGapOfRestore(b)
 		if gap, found := storage.FirstGap(b, next); found && !ofRestore {
 			return gap, true

@@ -121,7 +121,7 @@ func runFranz(s *subject, r producerRun, meanwhile func() error) ([]time.Duratio
 	time.AfterFunc(r.lead, func() { measured <- meanwhile() })
 	for i := range int((r.lead + r.length).Seconds() * float64(r.rate)) {
 		due := start.Add(time.Duration(i) * time.Second / time.Duration(r.rate))
-		time.Sleep(time.Until(due))
+		time.Sleep(time.Until(due)) // records are sent at a fixed rate, however late the responses are
 		record := &kgo.Record{Key: strconv.AppendInt(nil, int64(i), 10), Value: values[i%distinctValues*r.recordBytes:][:r.recordBytes]}
 		cl.Produce(ctx, record, func(_ *kgo.Record, err error) { // franz-go makes these calls one at a time
 			if failure = cmp.Or(failure, err); time.Since(start) >= r.lead {

@@ -55,7 +55,7 @@ func TestShadowHasCaughtUpAfterATruncationToTheSourcesEnd(t *testing.T) {
 		defer cancel()
 		go f.run(ctx)
 		asked := <-l.asked
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // in simulated time, so that a mirror that has not caught up is behind
 		l.answers <- func(r *FetchResponse) error {
 			r.Partitions = []Fetched{{PartitionID: asked.Partitions[0].PartitionID, HighWatermark: 6, Diverging: &EpochEnd{5, 6}}}
 			return nil

@@ -56,7 +56,6 @@ type compactionResult struct {
 	end                    int64 // everything below is clean
 	recordsRead, kept      int64
 	bytesRead, bytesKept   int64
-	keyless                int64
 	unreadable             int64 // batches
 	mapUtilization         float64
 	segmentsIn, segmentsUp int
@@ -107,7 +106,7 @@ func (c *compaction) run() error {
 		}
 	}
 	c.result.end = keys.last + 1
-	c.result.recordsRead, c.result.kept, c.result.keyless, c.result.unreadable = f.read, f.kept, f.keyless, f.unreadable
+	c.result.recordsRead, c.result.kept, c.result.unreadable = f.read, f.kept, f.unreadable
 	return c.endRules(f.waiting.runs)
 }
 

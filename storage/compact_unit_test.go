@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,6 +106,36 @@ func TestCompactionOfCommits(t *testing.T) {
 	}
 	if err := m.Close(context.Background()); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A record without a key and without a value is no tombstone, so it neither goes later nor makes the log due again.
+func TestCompactionKeepsRecordsWithoutKey(t *testing.T) {
+	cfg := compactConfig(100) // one batch in each segment
+	uncompacted := cfg
+	uncompacted.Compact = false
+	m, l := openCompact(t, vfs.NewMem(), "/data", uncompacted, CleanerConfig{})
+	defer m.Close(context.Background())
+	appendKeyed(t, l, nil, []byte("no key"))
+	appendKeyed(t, l, []byte("k"), []byte("replaced"))
+	appendKeyed(t, l, nil, nil)
+	appendKeyed(t, l, []byte("k"), []byte("latest"))
+	appendKeyed(t, l, []byte("active"), []byte("segment"))
+	l.SetConfig(cfg)
+	m.AwaitIdle()
+	if n := m.Clean(time.Now()); n != 1 {
+		t.Fatalf("%d logs cleaned", n)
+	}
+	if n := m.Clean(time.Now().Add(2 * time.Duration(cfg.DeleteRetentionMs) * time.Millisecond)); n != 0 {
+		t.Errorf("%d logs cleaned again", n)
+	}
+	got, err := readCommitted(l, 1<<20)
+	var offsets []int64
+	for _, r := range got {
+		offsets = append(offsets, r.offset)
+	}
+	if want := []int64{0, 2, 3, 4}; err != nil || !slices.Equal(offsets, want) {
+		t.Errorf("the offsets %v are left, want %v: %v", offsets, want, err)
 	}
 }
 

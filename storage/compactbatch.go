@@ -12,7 +12,7 @@ import (
 // batchFilter decides what stays of the batches of a log, in the order of their offsets, and writes that down. Kafka's
 // rules (KIP-98, KIP-534):
 //
-//   - A record stays if its key has no later one, as far as the map reaches. A record without key goes.
+//   - A record stays if its key has no later one, as far as the map reaches.
 //   - A record without value (a tombstone) stays until the delete horizon of its batch. The horizon is set when the batch
 //     is cleaned for the first time: by then all that the tombstone deletes is gone from below it, so that from then on a
 //     reader has delete.retention.ms to come by. It takes the place of the base timestamp. With the largest
@@ -31,6 +31,8 @@ import (
 //     marker that Kafka would keep without its record stays whole: several clients fail at an empty control batch.
 //   - The first batch of each leader epoch stays, if need be as a placeholder: an empty batch without a producer. A follower learns
 //     from the batches where an epoch begins, and as leader tells the other replicas where to truncate.
+//
+// Unlike in Kafka, a record without a key stays, because no later record replaces it. Such records are from before the topic was compacted.
 //
 // A batch whose records cannot be read stays as it is, and none of its keys counts: a relaxed topic takes it, and what a
 // broken producer wrote must not end the cleaning of all others' records.
@@ -51,8 +53,8 @@ type batchFilter struct {
 	early   int
 	waiting waitingRuns
 
-	kept, read, keyless int64 // records
-	unreadable          int64 // batches
+	kept, read int64 // records
+	unreadable int64 // batches
 }
 
 // epochBeforeFirstBatch is the first value of batchFilter.epoch. No epoch ends where epoch 0 begins, so a copy only needs any one batch
@@ -195,12 +197,8 @@ func (f *batchFilter) filterRecords(b protocol.Batch, plain []byte, fate batchFa
 }
 
 func (f *batchFilter) stays(rec hashedRecord, fate batchFate) bool {
-	if rec.offset > f.keys.last {
+	if rec.offset > f.keys.last || !rec.keyed {
 		return true
-	}
-	if !rec.keyed {
-		f.keyless++
-		return false
 	}
 	return rec.offset >= f.keys.get(rec.hash) && (!rec.tombstone || !fate.tombstonesGo)
 }

@@ -104,7 +104,7 @@ func (m *offsetMap) hashedRecords(b protocol.Batch, plain []byte) iter.Seq[hashe
 				if !ok {
 					break
 				}
-				ahead[n] = hashedRecord{offset: b.BaseOffset() + int64(rec.OffsetDelta), keyed: rec.Key != nil, tombstone: rec.Value == nil}
+				ahead[n] = hashedRecord{offset: b.BaseOffset() + int64(rec.OffsetDelta), keyed: rec.Key != nil, tombstone: rec.Key != nil && rec.Value == nil}
 				if rec.Key != nil {
 					ahead[n].hash = m.hasher.hash(rec.Key)
 				}

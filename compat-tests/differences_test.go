@@ -251,6 +251,14 @@ func (b differentBroker) compactTransactions(t *testing.T, topic string) (left [
 		if keepsRecord {
 			left = append(left, transact(fmt.Sprint("epoch ", epoch), "kept", kgo.TryCommit))
 		}
+		// A coordinator that is stopped before this writes the marker once more at its next start.
+		within(time.Minute).Await(t, "the end of the transaction", func(ctx context.Context) error {
+			described, err := kadm.NewClient(producer).DescribeTransactions(ctx, "writer")
+			if state := described["writer"].State; err == nil && !strings.HasPrefix(state, "Complete") {
+				return fmt.Errorf("the state is %q", state)
+			}
+			return err
+		})
 		producer.Close()
 		harness.Must(t, errors.Join(b.Stop(), b.Start(), harness.At(b.Addr).AwaitISR(ctx, topic)))
 	}

@@ -422,13 +422,17 @@ func (w *world) copy(id metadata.PartitionID, p *metadata.Partition) {
 		}
 		isr = append(isr, broker)
 	}
-	change := metadata.ISRChange{Topic: id.Topic, Partition: id.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
+	change := metadata.ISRChange{Topic: id.Topic, Partition: id.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+	change.Drained, change.Synced = true, true
 	for _, broker := range isr {
 		change.NewISR = append(change.NewISR, metadata.ISRMember{BrokerID: broker, BrokerEpoch: -1})
 	}
 	request := metadata.ISRRequest{BrokerID: p.Leader, BrokerEpoch: w.img.Broker(p.Leader).Epoch, Changes: []metadata.ISRChange{change}}
 	_, plans := metadata.AlterISR(w.img, w.env, request, false)
 	w.carryOut(plans...)
+	if next := w.img.TopicByID(id.Topic).Partitions[id.Partition]; next.Leader != p.Leader && slices.Contains(next.Removing, p.Leader) {
+		w.copy(id, next) // a new leader reports its sync at once
+	}
 }
 
 func (w *world) newID() metadata.ID {

@@ -162,14 +162,14 @@ func (s *script) run() {
 			asked = append(asked, metadata.Reassignment{Topic: name, Partition: a.Partition, Replicas: a.Replicas})
 		}
 		s.partitions(metadata.Reassign(s.img, s.env, asked, !s.d.HasArg("same-rf")))
-	case "handover": // what the leader of a partition requests when its followers have all its records
+	case "handover", "synced": // what the leader of a partition requests when its followers have all its records, or when it has synced its log
 		t, n := s.img.Topic(name), int32(s.intArg("partition", 0))
 		p := t.Partitions[n]
-		drained := metadata.ISRChange{Topic: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
+		ch := metadata.ISRChange{Topic: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: s.d.Cmd == "handover", Synced: true}
 		for _, id := range p.ISR {
-			drained.NewISR = append(drained.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: s.img.Broker(id).Epoch})
+			ch.NewISR = append(ch.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: s.img.Broker(id).Epoch})
 		}
-		_, plans := s.alterISR(p.Leader, drained)
+		_, plans := s.alterISR(p.Leader, ch)
 		s.partitions(nil, plans)
 	case "unregister":
 		id := int32(s.intArg("id", 0))

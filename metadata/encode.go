@@ -64,6 +64,7 @@ type partitionRecord struct {
 	PartitionEpoch int32     `json:"partitionEpoch"`
 	Replicas       []int32   `json:"replicas"`
 	ISR            []int32   `json:"isr"`
+	FormerLeaders  []int32   `json:"formerLeaders,omitempty"`
 	ELR            []int32   `json:"elr,omitempty"`
 	LastKnownELR   []int32   `json:"lastKnownElr,omitempty"`
 	Adding         []int32   `json:"adding,omitempty"`
@@ -262,7 +263,7 @@ func (p *Partition) record() partitionRecord {
 	}
 	return partitionRecord{
 		V: 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
+		Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR, FormerLeaders: p.FormerLeaders,
 		Adding: p.Adding, Removing: p.Removing, Recovering: p.Recovering, SchemaIDFloor: p.SchemaIDFloor, Reassigned: p.Reassigned, LogsLost: p.LogsLost,
 		GivingBack: p.GivingBack, MoveReason: reason, Vacated: without(p.Vacated, p.Replicas), Bypassed: without(p.Bypassed, p.ISR),
 		StandIns: p.presentStandIns(), MovedFrom: movedFrom, RecoveryEpoch: p.RecoveryEpoch,
@@ -272,7 +273,7 @@ func (p *Partition) record() partitionRecord {
 func (r partitionRecord) partition(revision int64) *Partition {
 	return &Partition{
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
-		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR,
+		Replicas: r.Replicas, ISR: r.ISR, ELR: r.ELR, LastKnownELR: r.LastKnownELR, FormerLeaders: r.FormerLeaders,
 		Adding: r.Adding, Removing: r.Removing, Recovering: r.Recovering, SchemaIDFloor: r.SchemaIDFloor, Reassigned: r.Reassigned,
 		LogsLost: r.LogsLost, GivingBack: r.GivingBack, MoveReason: r.MoveReason, Vacated: r.Vacated, Bypassed: r.Bypassed, Revision: revision,
 		StandIns: r.StandIns, MovedFrom: r.MovedFrom, RecoveryEpoch: r.RecoveryEpoch,

@@ -95,6 +95,8 @@ type Partition struct {
 	ELR []int32
 	// LastKnownELR holds replicas that left the ISR or the ELR by an unclean shutdown.
 	LastKnownELR []int32
+	// FormerLeaders are replicas that may have the only durable copy of committed records; see former_leaders.go.
+	FormerLeaders []int32
 	// Adding and Removing name the replicas of a reassignment under way. A replica is in both if it
 	// was added, and the reassignment was then changed or cancelled.
 	Adding, Removing []int32

@@ -37,6 +37,8 @@ type ISRChange struct {
 	// Partition.HandoverWaitsFor have every record that the leader has acknowledged, and that the leader
 	// acknowledges only committed records from now on.
 	Drained bool `json:",omitempty"`
+	// Synced says that the log with which the leader began is durable, so that Partition.FormerLeaders are no longer needed.
+	Synced bool `json:",omitempty"`
 }
 
 // ISRRequest is an AlterPartition request: changes that one broker, the leader,
@@ -121,7 +123,7 @@ func (r *ISRResult) show(p *Partition) {
 
 // isDone says whether the partition is as the change makes it.
 func (ch *ISRChange) isDone(p *Partition) bool {
-	return p.LeaderEpoch == ch.LeaderEpoch && p.PartitionEpoch == ch.PartitionEpoch+1 &&
+	return p.LeaderEpoch == ch.LeaderEpoch && p.PartitionEpoch == ch.PartitionEpoch+1 && (!ch.Synced || len(p.FormerLeaders) == 0) &&
 		p.Recovering == ch.Recovering && slices.EqualFunc(ch.NewISR, p.ISR, func(m ISRMember, id int32) bool { return m.BrokerID == id })
 }
 
@@ -202,7 +204,14 @@ func (p *Partition) withISR(ch ISRChange, r rules) *Partition {
 		next.ISR = append(next.ISR, m.BrokerID)
 	}
 	next.Recovering = ch.Recovering
+	if ch.Synced {
+		next.FormerLeaders = nil
+	}
 	r.drained = ch.Drained
-	next.finishReassignment(p, r)
+	if next.Leader = next.leaderAfterMove(p, r); next.Leader == p.Leader {
+		next.finishReassignment(p, r)
+	} else {
+		r.drained = false // the new leader has asked for nothing
+	}
 	return next.transition(p, r)
 }

@@ -14,7 +14,7 @@ type question struct {
 	kind                                                   byte
 	minISR, bucket                                         uint8
 	isr, registered, active, alive, unclean, lost, foreign set
-	timedOut, drained                                      bool
+	timedOut, drained, synced                              bool
 	// sparedDisk is for the judge: the replica that starts is on a disk with the latest stamp.
 	sparedDisk bool
 }
@@ -36,8 +36,9 @@ func (c *checker) forgetsEpoch() bool { return c.without.lastEpoch }
 // facts are what the controller knows in a question.
 func (c *checker) facts(q question) metadata.Facts {
 	f := metadata.Facts{
-		MinISR: int(q.minISR), TimedOut: q.timedOut || c.without.timeout, Drained: q.drained,
-		Registered: q.registered.ids(), Active: q.active.ids(), Alive: q.alive.ids(), Unclean: q.unclean.ids(), Foreign: q.foreign.ids(),
+		MinISR: int(q.minISR), TimedOut: q.timedOut || c.without.timeout, Drained: q.drained, Synced: q.synced,
+		NoFormerLeaders: !c.syncs || c.without.formerLeaders,
+		Registered:      q.registered.ids(), Active: q.active.ids(), Alive: q.alive.ids(), Unclean: q.unclean.ids(), Foreign: q.foreign.ids(),
 		Health: q.health, Ends: map[int32]metadata.LogEnd{}, Epochs: map[int32][]metadata.EpochStart{},
 	}
 	for _, id := range (q.replicas() & q.alive).ids() {
@@ -91,7 +92,7 @@ func (c *checker) ask(q question) answer {
 	}
 	a := answer{newEpoch: p.LeaderEpoch > 0, part: part{
 		leader: uint8(max(p.Leader, 0)), isr: setOf(p.ISR), elr: setOf(p.ELR), lke: setOf(p.LastKnownELR),
-		adding: setOf(p.Adding), removing: setOf(p.Removing), givingBack: p.GivingBack,
+		adding: setOf(p.Adding), removing: setOf(p.Removing), givingBack: p.GivingBack, former: setOf(p.FormerLeaders),
 	}}
 	for i, id := range p.Replicas {
 		a.order[i] = uint8(id)
@@ -128,7 +129,7 @@ func (c *checker) decide(s *state, q question) {
 	}
 	for id := uint8(1); id <= 3; id++ {
 		if !s.replicas().has(id) {
-			s.disks[id], s.hw[id], s.cut[id] = disk{}, 0, 0
+			s.disks[id], s.hw[id], s.cut[id], s.synced[id] = disk{}, 0, 0, 0
 		}
 		if !s.replicas().has(id) || s.fenced.has(id) {
 			s.fetched[id], s.caughtUp = 0, s.caughtUp&^one(id)
@@ -201,8 +202,12 @@ func (c *checker) advance(s *state) {
 			followers = append(followers, s.follower(id))
 		}
 	}
+	committable := s.end(l)
+	if c.syncs {
+		committable = s.synced[l]
+	}
 	s.hw[l] = uint8(replication.Watermark(replication.Progress{
-		Leader: int32(l), LogEnd: int64(s.end(l)), Current: int64(s.hw[l]), ISR: replication.ISR{Committed: isrs[s.isr]},
+		Leader: int32(l), LogEnd: int64(committable), Current: int64(s.hw[l]), ISR: replication.ISR{Committed: isrs[s.isr]},
 		Followers: followers, MinISR: int32(s.requiredISR()), NowMs: 100, MaxLagMs: 10, Eligible: func(int32) bool { return false },
 	}))
 	if s.hw[l] > s.length[s.committed] {

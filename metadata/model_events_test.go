@@ -137,7 +137,7 @@ func (c *checker) fetch(s *state, id uint8, to yield) {
 		if c.may&mayRestoreHot != 0 {
 			n.cut[id] = d.log
 		}
-		d.log, n.hw[id] = shared, min(n.hw[id], s.length[shared])
+		d.log, n.hw[id], n.synced[id] = shared, min(n.hw[id], s.length[shared]), min(n.synced[id], s.length[shared])
 		to("%d truncates", id, n)
 	default:
 		if n.fetched[id] = s.end(id) + 1; d.log == leader.log {
@@ -168,6 +168,9 @@ func (c *checker) leading(s *state, to yield) {
 		n.bucket = s.prefix(s.disks[l].log, s.hw[l])
 		to("%d copies the committed records to the bucket", l, n)
 	}
+	if c.syncs {
+		c.sync(s, to)
+	}
 	drained, partition := true, s.metadata()
 	for _, id := range s.order {
 		if id == 0 || id == l {
@@ -196,6 +199,19 @@ func (c *checker) leading(s *state, to yield) {
 		n := *s
 		c.decide(&n, question{kind: 'i', isr: s.isr, drained: true})
 		to("%d asks to be replaced", l, n)
+	}
+}
+
+// sync yields the leader's sync, and its report to the controller.
+func (c *checker) sync(s *state, to yield) {
+	l := s.leader
+	if n := *s; s.synced[l] < s.end(l) {
+		n.synced[l] = s.end(l)
+		c.advance(&n)
+		to("%d syncs", l, n)
+	} else if s.former != 0 {
+		c.decide(&n, question{kind: 'i', isr: s.isr, synced: true})
+		to("%d reports its sync", l, n)
 	}
 }
 
@@ -239,7 +255,7 @@ func (c *checker) starts(s *state, id uint8, to yield) {
 		if hw > own.start {
 			start("%d starts with an old checkpoint", own, own.start, question{unclean: me}, 0)
 		}
-		for n := own.start; c.may&mayCutPower != 0 && n < s.end(id); n++ {
+		for n := max(own.start, s.synced[id]); c.may&mayCutPower != 0 && n < s.end(id); n++ {
 			d := own
 			d.log = s.prefix(own.log, n)
 			start("%d starts without its tail", d, own.start, question{unclean: me}, 0)

@@ -13,8 +13,11 @@ type Facts struct {
 	// TimedOut says that unclean.recovery.timeout.ms is over for the replicas that are down.
 	TimedOut bool
 	Drained  bool
-	Tier     *Tier
-	Health   Health
+	Synced   bool
+	// NoFormerLeaders says that the leaders never report a sync, like those of release 0.8.0.
+	NoFormerLeaders bool
+	Tier            *Tier
+	Health          Health
 }
 
 func (f *Facts) rules() rules {
@@ -25,7 +28,7 @@ func (f *Facts) rules() rules {
 		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean),
 		foreign: func(id int32, _ PartitionID) bool { return slices.Contains(f.Foreign, id) },
 		minISR:  f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, tier: f.Tier, health: f.Health,
-		recoveryWait: func(int32, []int32) bool { return !f.TimedOut },
+		recoveryWait: func(int32, []int32) bool { return !f.TimedOut }, neverReportsSyncs: func(int32) bool { return f.NoFormerLeaders },
 	}
 }
 
@@ -51,7 +54,7 @@ func (f *Facts) Sweep(p *Partition) *Partition { return p.reassess(f.rules()) }
 
 // AlterISR is what the controller makes of a leader's request.
 func (f *Facts) AlterISR(p *Partition, isr []int32) *Partition {
-	ch := ISRChange{Drained: f.Drained}
+	ch := ISRChange{Drained: f.Drained, Synced: f.Synced}
 	for _, id := range isr {
 		ch.NewISR = append(ch.NewISR, ISRMember{BrokerID: id})
 	}

@@ -14,6 +14,10 @@ func (c *checker) judgeElection(s *state, old part, q question) {
 	if (old.isr|old.elr)&^q.unclean&one(s.leader) != 0 {
 		c.finding = "incomplete: a member of the ISR or ELR lacks committed records"
 	}
+	if c.syncs {
+		c.finding = "not durable: power cuts have taken a committed record"
+		return
+	}
 	kept := s.common(s.committed, log)
 	first := s.prefix(s.committed, s.length[kept]+1)
 	for id := uint8(1); id <= 3; id++ {
@@ -56,7 +60,7 @@ func (c *checker) judgeWait(s *state) {
 		c.finding = "stuck: Kafka would lead, and all registered replicas are up"
 	case down == 0:
 		c.finding = "no leader: all registered replicas are up"
-	case kafkaLeads && s.lke.has(s.kafka) && s.lke&down == 0:
+	case kafkaLeads && s.lke.has(s.kafka) && (s.lke|s.former)&down == 0:
 		c.finding = "waits: Kafka would lead, and no member of the last known ELR is down"
 	}
 }

@@ -30,10 +30,10 @@ func setOf(ids []int32) (s set) {
 
 // part is a metadata.Partition without its epochs. Leader 0 is none.
 type part struct {
-	order                           [3]uint8
-	leader                          uint8
-	isr, elr, lke, adding, removing set
-	givingBack                      bool
+	order                                   [3]uint8
+	leader                                  uint8
+	isr, elr, lke, adding, removing, former set
+	givingBack                              bool
 }
 
 func (p part) replicas() set { return (one(p.order[0]) | one(p.order[1]) | one(p.order[2])) &^ 1 }
@@ -41,7 +41,7 @@ func (p part) replicas() set { return (one(p.order[0]) | one(p.order[1]) | one(p
 func (p part) metadata() *metadata.Partition {
 	m := &metadata.Partition{
 		Leader: metadata.NoLeader, ISR: p.isr.ids(), ELR: p.elr.ids(), LastKnownELR: p.lke.ids(), Adding: p.adding.ids(), Removing: p.removing.ids(),
-		GivingBack: p.givingBack,
+		GivingBack: p.givingBack, FormerLeaders: p.former.ids(),
 	}
 	if p.leader != 0 {
 		m.Leader = int32(p.leader)
@@ -107,9 +107,10 @@ func (s *state) dispensable(id uint8) bool {
 type state struct {
 	part
 	history
-	disks [4]disk
-	hw    [4]uint8
-	cut   [4]uint8 // with mayRestoreHot: the log before its last truncation in this run
+	disks  [4]disk
+	hw     [4]uint8
+	synced [4]uint8 // with scenario.syncs: how many records a power cut leaves at least
+	cut    [4]uint8 // with mayRestoreHot: the log before its last truncation in this run
 
 	bucket uint8 // the log that the bucket has
 

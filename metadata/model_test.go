@@ -46,6 +46,7 @@ type scenario struct {
 	crashes         uint8 // how many stops and kills in all; 0 for any number
 	may             mayHappen
 	strict          bool // promises the same for records that a later leader committed
+	syncs           bool // leaders commit only what they have synced, so no power cut may take a committed record. Otherwise write.caching is on
 	without         mutation
 	want            string // the search ends at the first finding that begins so; "": there is none
 }
@@ -55,6 +56,8 @@ type mutation struct {
 	stamp, asking, rankedFirst, rankedWait, timeout, forgetting, lastEpoch, caughtUp, drain, tierFirst, tierEpoch bool
 	// laterStamps gives all replicas the lowest stamp of their broker, as a controller of version 0.4.0 does.
 	laterStamps bool
+	// formerLeaders forgets a leader as soon as it is replaced.
+	formerLeaders bool
 }
 
 func check(t *testing.T, scenarios ...scenario) {
@@ -92,6 +95,9 @@ func TestModel(t *testing.T) {
 		{name: "changed-minimum", replicas: r2, records: 2, may: mayStop | mayKill | mayStall | mayChangeMinISR},
 		{name: "degraded", replicas: r2, records: 2, crashes: 1, may: mayKill | mayDegrade},
 		{name: "degraded-rf3", replicas: r3, records: 1, may: mayDegrade},
+		{name: "durable", replicas: r2, records: 2, syncs: true, may: mayStop | mayKill | mayCutPower},
+		{name: "durable-rf3", replicas: r3, records: 1, syncs: true, crashes: 3, may: mayKill | mayCutPower},
+		{name: "durable-move", replicas: r1, moved: []int32{2}, records: 2, syncs: true, may: mayKill | mayCutPower},
 	}
 	if *largeModel {
 		const all = mayFail &^ mayExpire
@@ -106,6 +112,8 @@ func TestModel(t *testing.T) {
 			{name: "degraded-rf2-disks", replicas: r2, records: 2, may: disks | mayStop | mayStall | mayDegrade},
 			{name: "degraded-rf3-kill", replicas: r3, records: 1, crashes: 1, may: mayKill | mayCutPower | mayDegrade},
 			{name: "degraded-move", replicas: r2, moved: []int32{3, 2}, records: 2, may: mayDegrade},
+			{name: "durable-rf3-2records", replicas: r3, records: 2, syncs: true, crashes: 3, may: mayKill | mayCutPower},
+			{name: "durable-move-12-to-32", replicas: r2, moved: []int32{3, 2}, records: 1, syncs: true, may: mayKill | mayCutPower | mayStall},
 			{name: "move-1-to-2", replicas: r1, moved: []int32{2}, records: 2, may: mayFail},
 			{name: "move-12-to-32", replicas: r2, moved: []int32{3, 2}, records: 2, crashes: 2, may: all},
 			{name: "move-123-to-23", replicas: r3, moved: []int32{2, 3}, records: 2, crashes: 2, may: all},
@@ -139,6 +147,8 @@ func TestModelWithout(t *testing.T) {
 		{name: "caught-up", without: mutation{caughtUp: true}, minISR: 2, may: mayStall, want: "flaps"},
 		{name: "tier-first", without: mutation{tierFirst: true}, minISR: 1, may: mayKill | mayCutPower | mayTier, want: "restarted"},
 		{name: "tier-epoch", without: mutation{tierEpoch: true}, minISR: 1, may: mayKill | mayCutPower | mayTier, want: "bucket"},
+		{name: "former-leaders", without: mutation{formerLeaders: true}, minISR: 1, syncs: true, may: mayKill | mayCutPower, want: "not durable"},
+		{name: "former-leaders-in-a-move", without: mutation{formerLeaders: true}, minISR: 2, moved: []int32{2, 3}, syncs: true, crashes: 2, may: mayKill | mayCutPower, want: "not durable"},
 		{name: "drain", without: mutation{drain: true}, minISR: 1, moved: []int32{2, 3}, want: "acks=1"},
 		{name: "drain-for-maintenance", without: mutation{drain: true}, minISR: 1, may: mayDegrade, want: "acks=1"},
 	} {

@@ -29,7 +29,7 @@ func (d *partitionDecoder) decode(kv KV) (*Partition, error) {
 	return r.partition(kv.ModRevision), nil
 }
 
-// usual reads what encode writes for a partition that has no optional field.
+// usual reads what encode writes for a partition that has no optional field but its former leaders.
 func (d *partitionDecoder) usual(text []byte) (r partitionRecord, ok bool) {
 	r.V = 1
 	ok = cutNumber(&text, `{"v":1,"leader":`, &r.Leader) &&
@@ -37,7 +37,7 @@ func (d *partitionDecoder) usual(text []byte) (r partitionRecord, ok bool) {
 		cutNumber(&text, `,"partitionEpoch":`, &r.PartitionEpoch) &&
 		d.cutList(&text, `,"replicas":`, &r.Replicas) &&
 		d.cutList(&text, `,"isr":`, &r.ISR) &&
-		string(text) == "}"
+		(string(text) == "}" || d.cutList(&text, `,"formerLeaders":`, &r.FormerLeaders) && string(text) == "}")
 	return r, ok
 }
 

@@ -46,6 +46,12 @@ func unnumberedRelease(release08 bool) int {
 // storesReleases is false while the active controller runs 0.8.0, and so drops the release from another controller's registration.
 func (i *Image) storesReleases() bool { return i.controller.record.release() > 8 }
 
+// runsPreviousRelease says that a broker runs 0.8.0.
+func (i *Image) runsPreviousRelease(id int32) bool {
+	s := i.brokerState(id)
+	return s != nil && s.liveRev != 0 && s.live.release() < Release
+}
+
 var writeCachingKeys = map[ConfigType]string{ConfigTopic: "write.caching", ConfigBroker: "log.write.caching"}
 
 // writeCachingProblem rejects a new or changed value while a node runs 0.8.0. Such a broker would ignore false, and such a controller would

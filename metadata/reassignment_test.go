@@ -18,10 +18,18 @@ func (d *day) reassign(target ...int32) {
 	d.settle()
 }
 
-// handOver is the leader's request to complete a reassignment.
+// handOver is the leader's request to complete a reassignment, and then its successor's.
 func (d *day) handOver() {
 	ch := d.change(d.part().ISR...)
-	ch.Drained = true
+	ch.Drained, ch.Synced = true, true
+	_, plans := d.alterISR(d.part().Leader, ch)
+	d.carryOut(plans...)
+	d.reportSync()
+}
+
+func (d *day) reportSync() {
+	ch := d.change(d.part().ISR...)
+	ch.Synced = true
 	_, plans := d.alterISR(d.part().Leader, ch)
 	d.carryOut(plans...)
 }

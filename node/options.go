@@ -174,10 +174,6 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 	if v.Bool("auto.leader.rebalance.enable") {
 		rebalance = time.Duration(v.Int64("leader.imbalance.check.interval.seconds")) * time.Second
 	}
-	var recoveryTimeout time.Duration
-	if v.IsSet("unclean.recovery.timeout.ms") {
-		recoveryTimeout = v.Duration("unclean.recovery.timeout.ms")
-	}
 	var logEnds func([]metadata.PartitionID) []controller.ReplicaEnd
 	var writeStamp func(int64) error
 	if n.partitions != nil {
@@ -201,7 +197,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		BrokerOnly: !n.quorum.controller, ControllerOnly: !n.quorum.broker,
 		ClusterID: n.clusterID, PreviousBrokerEpoch: previous, LostRecords: n.logs.LostRecords(),
 		StampedEpoch: n.logs.Stamp().BrokerEpoch, LaterStamps: laterStamps(n.logs), StampEpoch: writeStamp,
-		RecoveryTimeout: recoveryTimeout,
+		RecoveryTimeout: v.Duration("unclean.recovery.timeout.ms"),
 		// A store that another process can reach may know a former process of
 		// this node that still runs.
 		Exclusive:             n.quorum.alone() && !o.Shared,

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/storage"
@@ -82,7 +83,28 @@ func (p *Partition) endSync(wakeups *Wakeups) {
 		p.wakeups = wakeups
 		l.advance()
 		p.wakeups = nil
+		if l.state.moving != nil {
+			l.inviteFollowers()
+		}
 	}
+}
+
+// replacesFormerLeaders says that this leader has synced all records of which a former leader may have the only durable copy.
+// The caller holds role and mu.
+func (l *leadership) replacesFormerLeaders() bool {
+	if len(l.state.formerLeaders) == 0 {
+		return false
+	}
+	log := l.log.Load()
+	return !log.CommitsOnlyDurable(l.logEnd) || log.Durable() >= min(l.epochStart, l.logEnd)
+}
+
+// syncReportIsDue says that replacesFormerLeaders is worth a request of its own: a former leader has left the ISR, or may be dropped by a
+// reassignment. Only the latter is urgent, so that the reports of a failover do not delay its elections. The caller holds role and mu.
+func (l *leadership) syncReportIsDue() bool {
+	s := &l.state
+	return l.replacesFormerLeaders() &&
+		(s.moving != nil || slices.ContainsFunc(s.formerLeaders, func(id int32) bool { return !slices.Contains(s.isr, id) }))
 }
 
 // AwaitSync waits for the sync that flush.messages requires before records are acknowledged. A wait for the high watermark includes it.

@@ -272,3 +272,32 @@ func TestHandoverWaitsForTheLeadersOwnSync(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaderReplacesFormerLeadersOnlyAfterItsSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 1, nil, func(*storage.LogConfig) {})
+		p := s.parts[0]
+		produce(t, p, 3)
+		elect := func(partitionEpoch int32, isr ...int32) {
+			a := assignment{leader: 1, leaderEpoch: 2, partitionEpoch: partitionEpoch, replicas: []int32{1, 2}, isr: isr, formerLeaders: []int32{2}}
+			if _, err := p.assign(a); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		elect(2, 1)
+		if ch, asks := p.proposal(); asks {
+			t.Fatalf("before its sync, the leader proposed %+v", ch)
+		}
+		close(s.release)
+		mustFollow(t, p, 2, 3)
+		elect(3, 1, 2)
+		if ch, asks := p.proposal(); asks {
+			t.Fatalf("for a former leader in the ISR, the leader proposed %+v", ch)
+		}
+		elect(4, 1)
+		if ch, asks := p.proposal(); !asks || !ch.Synced {
+			t.Fatalf("after its sync, the leader proposed %+v", ch)
+		}
+	})
+}

@@ -17,6 +17,7 @@ type assignment struct {
 	partitionEpoch int32
 	replicas       []int32
 	isr            []int32
+	formerLeaders  []int32
 	recovering     bool
 	givingBack     bool
 	reassigning    bool
@@ -63,7 +64,7 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	}
 	s.leader, s.leaderEpoch, s.partitionEpoch = a.leader, a.leaderEpoch, a.partitionEpoch
 	s.replicas, s.isr, s.recovering, s.moving = a.replicas, a.isr, a.recovering, a.moving
-	s.givingBack = a.givingBack
+	s.givingBack, s.formerLeaders = a.givingBack, a.formerLeaders
 	wasOfSource, newLink := s.ofSource(), s.link != a.link
 	s.link = a.link
 	switched := wasOfSource && !s.ofSource()

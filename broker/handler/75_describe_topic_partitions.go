@@ -112,7 +112,7 @@ func (v view) page(name string, first, limit int) (o kmsg.DescribeTopicPartition
 		op.Partition, op.ErrorCode = int32(i), seen.code
 		op.LeaderID, op.LeaderEpoch = seen.leader, seen.epoch
 		op.Replicas, op.ISR, op.OfflineReplicas = seen.replicas, seen.isr, seen.offline
-		op.EligibleLeaderReplicas, op.LastKnownELR = notNull(p.ELR), notNull(p.LastKnownELR)
+		op.EligibleLeaderReplicas, op.LastKnownELR = notNull(p.ELR), notNull(p.AwaitedReplicas())
 		o.Partitions = append(o.Partitions, op)
 	}
 	return o, 0

@@ -149,14 +149,17 @@ func (l *lab) lead(topic string, n int32, replicas ...int32) {
 	_, plans := metadata.ElectLeaders(l.controller.Image(), env, metadata.PreferredElection, []metadata.TopicPartitions{{Topic: topic, Partitions: []int32{n}}})
 	commit(plans)
 
-	img := l.controller.Image()
-	p := img.Topic(topic).Partitions[n]
-	drained := metadata.ISRChange{Topic: img.Topic(topic).ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true}
-	for _, id := range p.ISR {
-		drained.NewISR = append(drained.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: img.Broker(id).Epoch})
+	// The leader hands the partition over. If it is to be removed, its successor then reports its sync.
+	for first := true; first || l.controller.Image().Topic(topic).Partitions[n].Reassigning(); first = false {
+		img := l.controller.Image()
+		p := img.Topic(topic).Partitions[n]
+		ch := metadata.ISRChange{Topic: img.Topic(topic).ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Drained: true, Synced: true}
+		for _, id := range p.ISR {
+			ch.NewISR = append(ch.NewISR, metadata.ISRMember{BrokerID: id, BrokerEpoch: img.Broker(id).Epoch})
+		}
+		_, plans = metadata.AlterISR(img, env, metadata.ISRRequest{BrokerID: p.Leader, BrokerEpoch: img.Broker(p.Leader).Epoch, Changes: []metadata.ISRChange{ch}}, false)
+		commit(plans)
 	}
-	_, plans = metadata.AlterISR(img, env, metadata.ISRRequest{BrokerID: p.Leader, BrokerEpoch: img.Broker(p.Leader).Epoch, Changes: []metadata.ISRChange{drained}}, false)
-	commit(plans)
 }
 
 func (l *lab) partition(topic string, n int32) *replication.Partition {

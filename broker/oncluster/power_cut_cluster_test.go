@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // A power cut of all replicas tears transactions only with write.caching.
@@ -66,6 +67,34 @@ func TestPurgeSurvivesAPowerCut(t *testing.T) {
 				t.Fatalf("after power cut %d, the log starts at %+v, want %d: %v", cut, got, start, err)
 			}
 		}
+	})
+}
+
+// The controller may replace a leader that has lost power by a follower that has lost power too. Its own restart must not end the wait.
+func TestFormerLeaderIsAwaitedAfterAPowerCut(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 3, Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("wages", [][]int32{{2, 3}})
+		c.Produce("wages", "paid")
+		partition := func(img *metadata.Image) *metadata.Partition { return img.Topic("wages").Partitions[0] }
+		c.Kill(2)
+		c.Await("a new leader", func(img *metadata.Image) bool { return partition(img).Leader != 2 })
+		c.Kill(3) // before it has reported a sync
+		c.Stop(1)
+		c.StartTogether([]int32{1, 3})
+		time.Sleep(10 * time.Minute) // no timeout may end the wait
+		if p := partition(c.Image()); p.Leader != metadata.NoLeader {
+			t.Fatalf("the partition has not waited for its former leader: %+v", p)
+		}
+		c.Start(2)
+		if got := c.Read("wages", 1); got[0] != "paid" {
+			t.Errorf("read %q", got)
+		}
+		c.AwaitISR("wages", 2)
+		leader := partition(c.Image()).Leader
+		c.Stop(leader)
+		c.Await("the successor's report", func(img *metadata.Image) bool {
+			return partition(img).Leader != leader && len(partition(img).FormerLeaders) == 0
+		})
 	})
 }
 

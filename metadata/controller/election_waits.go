@@ -16,11 +16,6 @@ func (c *Controller) recoveryWait(missing int32, up []int32) bool {
 	if !known {
 		return false
 	}
-	if at.awaited || !c.opts.limitsEveryRecoveryWait && c.leftWithTheOthers(at, up) {
-		at.awaited = true
-		c.arrivals[missing] = at
-		return true
-	}
 	since := at.seen
 	if asked, ok := c.inquiry.askedSince(missing); at.up && ok {
 		since = asked
@@ -29,20 +24,6 @@ func (c *Controller) recoveryWait(missing int32, up []int32) bool {
 		since = first.seen
 	}
 	return c.waitsUntil(since.Add(c.opts.RecoveryTimeout))
-}
-
-// leftWithTheOthers says that a broker was seen to go down at about the time at which the last of some others did.
-//
-// When they all lose power, the controller fences them one after the other, and so replaces a leader by a follower that is dead too. The
-// leader loses its rank although no successor has synced its records, of which it has the only durable copy.
-func (c *Controller) leftWithTheOthers(missing arrival, others []int32) bool {
-	var last time.Time
-	for _, id := range others {
-		if left := c.arrivals[id].left; left.After(last) {
-			last = left
-		}
-	}
-	return !missing.up && !missing.left.IsZero() && last.Sub(missing.seen).Abs() < 2*c.opts.SessionTimeout
 }
 
 // waitsForBroker implements metadata.Env.Patience. A broker that has just left may be restarting, and when all brokers

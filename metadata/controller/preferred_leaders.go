@@ -23,8 +23,6 @@ type arrival struct {
 	seen  time.Time
 	// left is when the state before this one began: for a broker that is up, when it went down.
 	left time.Time
-	// awaited says that elections wait for this broker without limit. A restart of the others must not end that wait.
-	awaited bool
 }
 
 // first returns the earliest arrival of some brokers that are up.

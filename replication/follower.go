@@ -64,9 +64,10 @@ func (p *Partition) position(epoch int32) (FetchPosition, error) {
 var errSyncing = errors.New("the end of the log is being synced")
 
 // appendCopy appends fetched records.
-func (p *Partition) appendCopy(log *storage.Log, records []byte) (storage.AppendResult, error) {
+func (p *Partition) appendCopy(log *storage.Log, f *Fetched) (storage.AppendResult, error) {
 	defer p.beginRequest().End()
-	return log.AppendAsFollower(records, p.state.leaderEpoch)
+	log.NoteLeadersStart(f.LogStart)
+	return log.AppendAsFollower(f.Records, p.state.leaderEpoch)
 }
 
 // take appends what the leader answered to a fetch from asked on, and takes
@@ -114,7 +115,7 @@ func (f *following) takeFromLeader(log *storage.Log, got *Fetched, asked int64) 
 	f.noteBacklog(asked, got)
 	end, bytes := asked, int64(0)
 	if len(got.Records) > 0 {
-		res, err := f.appendCopy(log, got.Records)
+		res, err := f.appendCopy(log, got)
 		if err != nil {
 			return err
 		}

@@ -159,7 +159,7 @@ func (l *leadership) takeFromSource(log *storage.Log, f *Fetched, realigned bool
 				return err
 			}
 		}
-		res, err := l.appendCopy(log, f.Records)
+		res, err := l.appendCopy(log, f)
 		if err != nil {
 			return err
 		}

@@ -371,6 +371,9 @@ func (l *Log) mustRoll(records []byte, cfg *LogConfig, now time.Time) bool {
 	if size == 0 {
 		return false
 	}
+	if l.isPurged() {
+		return true // new records would keep the deleted ones on disk
+	}
 	if s.offsets.size() >= int(cfg.SegmentIndexBytes)/offsetEntrySize*offsetEntrySize ||
 		s.times.size() >= (int(cfg.SegmentIndexBytes)/timeEntrySize-1)*timeEntrySize {
 		return true

@@ -109,7 +109,7 @@ func (l *Log) expiredLocally(segs []*segment, logEnd int64, now time.Time) (n in
 		switch {
 		case i+1 == len(segs) && size == 0:
 			return n, reason, nil
-		case l.belowStart(end, i+1 == len(segs)):
+		case end <= l.start.Load():
 			reason = "below the log start"
 		case end > below:
 			return n, reason, nil

@@ -107,6 +107,7 @@ type Log struct {
 
 	segs          atomic.Pointer[[]*segment] // ascending; replaced as a whole under mu
 	start         atomic.Int64               // log start offset; written under mu
+	leadersStart  atomic.Int64               // see NoteLeadersStart
 	startNeeds    atomic.Int64               // see startMayLast; written before start
 	syncedStart   atomic.Int64               // see SyncStart
 	hw            atomic.Int64

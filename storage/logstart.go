@@ -33,6 +33,14 @@ func (l *Log) SetLogStartOffset(off int64) error {
 	return nil
 }
 
+// NoteLeadersStart comes before a replica appends what it has fetched, because the replica raises its own log start only afterwards.
+func (l *Log) NoteLeadersStart(off int64) { l.leadersStart.Store(off) }
+
+// isPurged says whether all records of the log are deleted, here or at the leader. Under mu.
+func (l *Log) isPurged() bool {
+	return l.tail.end <= l.start.Load() || l.tail.end == l.leadersStart.Load() // a higher start is from before a truncation
+}
+
 // SyncStart makes the log start durable, unless the log has write.caching. One fsync serves all logs of the directory.
 func (l *Log) SyncStart() error {
 	start := l.start.Load()

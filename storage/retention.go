@@ -117,7 +117,7 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 			break
 		}
 		switch {
-		case l.belowStart(end, i+1 == len(segs)):
+		case end <= l.start.Load():
 			reason = "below the log start"
 		case !cfg.Delete:
 			return n, reason, nil, nil
@@ -139,11 +139,6 @@ func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reas
 		n++
 	}
 	return n, reason, nil, nil
-}
-
-// belowStart says whether a segment goes because all its records are deleted. The active segment goes only if the disk is full.
-func (l *Log) belowStart(end int64, active bool) bool {
-	return end <= l.start.Load() && (!active || l.Full() != nil)
 }
 
 // deleteOldest takes the first n segments out of service. Under housekeepingMu. The log start moves first, so that nobody looks for

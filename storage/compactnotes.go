@@ -31,8 +31,10 @@ type release struct {
 
 // waitingRun sums up the tombstones and markers between the previous run and End.
 type waitingRun struct {
-	End   int64 `json:"end"`
-	Bytes int64 `json:"bytes"`
+	// FirstEnd is the offset after the first of them. It is 0 in the notes of release 0.8, which costs at most one clean. STORED(0.8)
+	FirstEnd int64 `json:"firstEnd"`
+	End      int64 `json:"end"`
+	Bytes    int64 `json:"bytes"`
 }
 
 // within drops what the notes say beyond a state, because those offsets may get other records.
@@ -105,7 +107,7 @@ const (
 
 func (w *waitingRuns) add(end, bytes int64) {
 	if n := len(w.runs); n == 0 || w.runs[n-1].Bytes >= max(int64(runShare*float64(w.bytes)), minRunBytes) {
-		w.runs = append(w.runs, waitingRun{})
+		w.runs = append(w.runs, waitingRun{FirstEnd: end})
 	}
 	run := &w.runs[len(w.runs)-1]
 	run.End, run.Bytes = end, run.Bytes+bytes
@@ -120,7 +122,8 @@ func (n cleanerNotes) withWaiting(runs []waitingRun, end int64) cleanerNotes {
 }
 
 // planRemovals turns a job that is not due into a rewrite of the clean segments below end, if min.cleanable.dirty.ratio of their bytes
-// can go. Such a job has no dirty part, so the clean offsets of all replicas keep the pace that new records set.
+// can go, or if a tombstone or a marker could have gone max.compaction.lag.ms ago. Such a job has no dirty part, so the clean offsets of
+// all replicas keep the pace that new records set.
 func (j *cleanJob) planRemovals(segs []*segment, end, nowMs int64) {
 	l := j.log
 	cfg, notes := l.cfg.Load(), l.notes.Load()
@@ -137,9 +140,22 @@ func (j *cleanJob) planRemovals(segs []*segment, end, nowMs int64) {
 	for _, s := range segs {
 		size += s.size.Load()
 	}
-	if !j.due() && j.removable > int64(cfg.MinCleanableRatio*float64(size)) {
+	if !j.due() && (j.removable > int64(cfg.MinCleanableRatio*float64(size)) || l.hasOverdueRemoval(end, nowMs)) {
 		j.from, j.upTo, j.removes = end, end, true
 	}
+}
+
+// hasOverdueRemoval says whether a tombstone or a marker below end has been removable for max.compaction.lag.ms. That wait spares a busy
+// log any additional clean. Only the runs count that a clean up to end replaces, or the log would stay due.
+func (l *Log) hasOverdueRemoval(end, nowMs int64) bool {
+	cfg := l.cfg.Load()
+	if cfg.MaxCompactionLagMs >= nowMs {
+		return false
+	}
+	start, below := l.start.Load(), l.removalLimits(cfg, true, nowMs-cfg.MaxCompactionLagMs).removeBelow
+	return slices.ContainsFunc(l.notes.Load().Waiting, func(run waitingRun) bool {
+		return start < run.End && run.End <= end && run.FirstEnd <= below
+	})
 }
 
 // planCopiedRecords makes a log due that has copied records which its leader had already compacted. They are smaller than what

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,6 +118,39 @@ func TestTombstonesThatFreeLittleCauseNoClean(t *testing.T) {
 			others.clean = r.end
 			r.wantCleans("when all replicas have compacted", 0)
 		})
+	}
+}
+
+// The two tombstones share a run, and the second one must not delay the first.
+func TestOverdueTombstoneCausesOneClean(t *testing.T) {
+	const lag, retention = time.Minute, time.Hour
+	r, others := newPendingRig(t)
+	r.cfg.MaxCompactionLagMs, r.cfg.DeleteRetentionMs = lag.Milliseconds(), retention.Milliseconds()
+	r.l.SetConfig(r.cfg)
+	others.clean = math.MaxInt64
+	r.putNewKeys(100, []byte("v"))
+	var tombstones []int64
+	var released []time.Time
+	for _, key := range []string{"ada", "bob"} {
+		tombstones = append(tombstones, r.end)
+		r.put(protocol.BatchParams{BaseTimestamp: r.now.UnixMilli()}, key, nil)
+		r.l.SetHighWatermark(r.end)
+		r.now = r.now.Add(retention / 4)
+		for range 3 { // a roll, a clean, and the release
+			r.m.Clean(r.now)
+		}
+		released = append(released, r.now)
+	}
+	for i, offset := range tombstones {
+		r.now = released[i].Add(retention + lag - time.Millisecond)
+		r.wantCleans("before the deadline", 0)
+		r.restart(others)
+		r.now = r.now.Add(time.Millisecond)
+		r.wantCleans("at the deadline", 1)
+		r.wantCleans("after the removal", 0)
+		if left := offsetsFrom(t, batchesOf(t, r.l), tombstones[0]); !slices.Equal(left, tombstones[i+1:]) {
+			t.Errorf("after the deadline of offset %d, the tombstones %v are left", offset, left)
+		}
 	}
 }
 

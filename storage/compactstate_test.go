@@ -445,7 +445,7 @@ func TestDeleteHorizonDoesNotOverflow(t *testing.T) {
 
 func FuzzCompactionState(f *testing.F) {
 	f.Add(formatCompaction(agreed.State{}, cleanerNotes{}))
-	notes := cleanerNotes{Releases: []release{{1, 7}, {3, 8}}, Waiting: []waitingRun{{2, 100}}, CopiedBasis: 3}
+	notes := cleanerNotes{Releases: []release{{1, 7}, {3, 8}}, Waiting: []waitingRun{{1, 2, 100}}, CopiedBasis: 3}
 	f.Add(formatCompaction(agreed.State{Clean: math.MaxInt64, Removal: 2, Basis: agreed.Position{Offset: 3, Epoch: -1}, Origin: 4, Foreign: 5}, notes))
 	f.Add([]byte(`{"version":1,"removalOffset":1}`))
 	f.Add([]byte("null"))

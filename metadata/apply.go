@@ -106,6 +106,7 @@ type editor struct {
 	staged  smapEdit[ID, *stagedTopic]
 	configs smapEdit[ConfigResource, *configState]
 	tiers   smapEdit[PartitionID, *Tier]
+	deleted smapEdit[ID, int64]
 
 	replicas replicaMapEdit
 	decoder  partitionDecoder
@@ -134,6 +135,7 @@ func newEditor(base *Image) *editor {
 		staged:      editSmap(base.staged, token),
 		configs:     editSmap(base.configs, token),
 		tiers:       editSmap(base.tiers, token),
+		deleted:     editSmap(base.deleted, token),
 		quotas:      editSmap(base.quotas.sorted(), token),
 		scram:       editSmap(base.scram.sorted(), token),
 		tokens:      editSmap(base.tokens.sorted(), token),
@@ -150,6 +152,7 @@ func (e *editor) done(revision int64) *Image {
 	e.img.staged = e.staged.done()
 	e.img.configs = e.configs.done()
 	e.img.tiers = e.tiers.done()
+	e.img.deleted = e.deleted.done()
 	e.img.replicas = e.replicas.done()
 	if e.acls != nil {
 		e.img.acls = e.acls.done()
@@ -204,6 +207,8 @@ func (e *editor) put(kv KV) error {
 		return e.putACLs(kv)
 	case strings.HasPrefix(key, prefixControllers):
 		return e.putControllerNode(kv)
+	case strings.HasPrefix(key, prefixDeleted):
+		return e.putDeleted(kv)
 	case key == BackupKey:
 		return e.putBackup(kv)
 	case strings.HasPrefix(key, prefixGaps):
@@ -279,6 +284,8 @@ func (e *editor) del(key string) error {
 		e.delACLs(key)
 	case strings.HasPrefix(key, prefixControllers):
 		e.delControllerNode(key)
+	case strings.HasPrefix(key, prefixDeleted):
+		e.delDeleted(key)
 	case key == BackupKey:
 		e.img.backup = nil
 	case strings.HasPrefix(key, prefixGaps):

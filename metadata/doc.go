@@ -19,7 +19,7 @@
 //
 //	the image          image.go; apply.go builds the next one; smap.go replica_*.go id.go
 //	the store          store.go keys.go encode.go partition_decoder.go plan*.go writes.go
-//	topics             topics.go requests.go names.go placement.go first_leader_epoch.go schemas_topic.go shards.go
+//	topics             topics.go requests.go names.go placement.go deleted_topics.go first_leader_epoch.go schemas_topic.go shards.go
 //	settings           config.go strict_since.go schema_validation.go features.go
 //	nodes              brokers.go controllers.go unregister.go stamps.go between_nodes.go forget_addresses.go
 //	health             condition.go is the scale; failed.go degraded.go broker_mode.go feed it
@@ -41,6 +41,7 @@
 //	topics/<name>           topic id, number of partitions, configs
 //	parts/<topic id>/<n>    state of one partition
 //	tier/<topic id>/<n>     what the bucket has of one partition (tier.go)
+//	deleted/<topic id>      marks one of the last deleted topics (deleted_topics.go)
 //	brokers/reg/<id>        what a broker reported about itself, and its fencing
 //	brokers/epoch/<id>      rewritten once per accepted registration; its
 //	                        modification revision is the broker epoch

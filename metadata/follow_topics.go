@@ -98,7 +98,7 @@ func endMirror(img *Image, t *Topic) Plan {
 	case !img.IsShadow(t):
 		return Plan{}
 	case img.Link().Deletes:
-		return Plan{Commit: deletionOf(t)}
+		return Plan{Commit: erasureOf(t)}
 	case t.Gone:
 		return Plan{}
 	}

@@ -42,6 +42,8 @@ type Image struct {
 	schemas  SchemaIDs
 	follow   followState
 	tiers    smap[PartitionID, *Tier]
+	// deleted has the ids of the topics that were deleted last, with the revisions of their deletions.
+	deleted smap[ID, int64]
 
 	controllers []ControllerNode // by id
 
@@ -207,6 +209,7 @@ func Empty() *Image {
 		staged:  smap[ID, *stagedTopic]{cmp: compareID},
 		configs: smap[ConfigResource, *configState]{cmp: compareResource},
 		tiers:   smap[PartitionID, *Tier]{cmp: comparePartition},
+		deleted: smap[ID, int64]{cmp: compareID},
 
 		replicas: replicaMap{cmp: cmp.Compare[int32]},
 		controller: controllerState{

@@ -369,7 +369,7 @@ func deleteTopic(img *Image, ref TopicRef, maybeDone bool, d *TopicDecision) {
 			d.Result.fail(kerr.PolicyViolation, denial)
 			return
 		}
-		d.Plan.Commit = deletionOf(t)
+		d.Plan.Commit = erasureOf(t)
 	case maybeDone:
 	case ref.Name != "":
 		d.Result.fail(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")

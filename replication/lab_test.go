@@ -166,6 +166,8 @@ type world struct {
 	lives map[int32]byte
 	// defaults is what the next delta says of configs of brokers.
 	defaults []metadata.ConfigResource
+	// deleted are the topics whose deletion the metadata records.
+	deleted []testTopic
 	// relists makes the next delta one of a new listing. The others stand for events of a watch.
 	relists bool
 }
@@ -207,6 +209,9 @@ func (w *world) set(topics ...testTopic) {
 			})
 		}
 		put("topics/"+t.name, map[string]any{"id": id, "partitions": t.partitions, "configs": t.configs})
+	}
+	for _, t := range w.deleted {
+		put("deleted/"+metadata.FormatID(t.id()), map[string]any{})
 	}
 	img, err := metadata.FromKVs(kvs, w.img.Revision+1)
 	if err != nil {

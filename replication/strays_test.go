@@ -34,6 +34,20 @@ func TestOnlyAWatchedEventDeletesALog(t *testing.T) {
 	}
 }
 
+func TestARecordedDeletionDeletesALogAfterANewListing(t *testing.T) {
+	d := newDisk(t)
+	logs := d.open(t)
+	defer closeLogs(t, logs)
+	w := newWorld(t, logs)
+	w.set(topicT)
+	produce(t, w.find("t", 0), 5)
+	w.relists, w.deleted = true, []testTopic{topicT}
+	w.set()
+	if len(logs.Logs()) > 0 || len(strays(t, d)) > 0 {
+		t.Errorf("%d logs are left, and the strays %q", len(logs.Logs()), strays(t, d))
+	}
+}
+
 // The broker was cut off during an unclean election and a move, and its watch then brings both at once.
 func TestABypassedLogIsSetAside(t *testing.T) {
 	logs := newDisk(t).open(t)

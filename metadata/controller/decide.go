@@ -222,8 +222,8 @@ func (c *Controller) turn() error {
 		}
 		c.rebalance, c.rebalanceIn = false, again
 	}
-	if orphans := metadata.Orphans(img); len(orphans) > 0 {
-		if img, err = c.commitAll(img, orphans); err != nil {
+	if unneeded := append(metadata.Orphans(img), metadata.ForgetOldDeletions(img)...); len(unneeded) > 0 {
+		if img, err = c.commitAll(img, unneeded); err != nil {
 			return err
 		}
 	}

@@ -101,13 +101,18 @@ func (n *Node) newGroups(v *config.Values, now func() time.Time) (*runtime.Runti
 		Log:             n.log,
 		LoadBufferBytes: v.Int("offsets.load.buffer.size"),
 		OnEffect:        func(_, _ int32, effect any) { n.groupLog.Record(effect.(group.Change)) },
-		OnLoaded: func(partition int32, took time.Duration, records int64) {
-			if records > 0 {
-				n.census.Recount()
-			}
-			n.logLoad("group coordinator loaded")(partition, took, records)
-		},
+		OnLoaded:        n.countAfterLoad("group coordinator loaded"),
 	})
+}
+
+// countAfterLoad is logLoad for a coordinator whose state the census weighs.
+func (n *Node) countAfterLoad(message string) func(partition int32, took time.Duration, records int64) {
+	return func(partition int32, took time.Duration, records int64) {
+		if records > 0 {
+			n.census.Recount()
+		}
+		n.logLoad(message)(partition, took, records)
+	}
 }
 
 func (n *Node) groupHistory() grouplog.Service {

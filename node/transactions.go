@@ -38,6 +38,7 @@ func txnConfig(v *config.Values, image func() *metadata.Image) *txn.Config {
 func (n *Node) newTransactions(o Options) error {
 	v, image := o.Config, n.image
 	cfg := txnConfig(v, image)
+	cfg.Gate = n.census
 	cfg.Count = func(e txn.Event) { n.txnEvents[e].Add(1) }
 	cfg.OnTimeout = func(id string, timeout time.Duration) {
 		n.incidents.Add(incident.Incident{Kind: incident.TransactionTimeout, TransactionalID: id}, "transaction.timeout.ms is "+timeout.String())
@@ -50,7 +51,7 @@ func (n *Node) newTransactions(o Options) error {
 		Now:             o.Now,
 		Log:             n.log,
 		LoadBufferBytes: v.Int("transaction.state.log.load.buffer.size"),
-		OnLoaded:        n.logLoad("transaction coordinator loaded"),
+		OnLoaded:        n.countAfterLoad("transaction coordinator loaded"),
 		OnEffect: func(partition, epoch int32, effect any) {
 			switch e := effect.(type) {
 			case txn.SendMarkers:

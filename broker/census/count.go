@@ -37,8 +37,8 @@ func (c *counter) count(ctx context.Context) *tally {
 		}
 	})
 	c.transactions = countShards(ctx, c.Transactions, c.transactions, c.tolerance, func(s *txn.Shard, t *tally) {
-		for id := range s.Keys() {
-			t.add(TransactionalIDs, id, 1, transactionalIDWeight)
+		for id, size := range s.Sizes() {
+			t.add(TransactionalIDs, id, 1, weightOfTransactionalID(size))
 		}
 	})
 	all := newTally()

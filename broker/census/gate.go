@@ -24,6 +24,15 @@ func (c *Census) AdmitsGroup(id string) bool {
 // NoteOffset implements group.Gate.
 func (c *Census) NoteOffset() { c.grow(offsetWeight) }
 
+// AdmitsTransactionalID implements txn.Gate.
+func (c *Census) AdmitsTransactionalID(id string, size int) bool {
+	if c.Report().closed(TransactionalIDs, id) {
+		return false
+	}
+	c.grow(weightOfTransactionalID(size))
+	return true
+}
+
 // AdmitsProducer implements storage.ProducerGate.
 func (c *Census) AdmitsProducer(tp storage.TopicPartition) bool {
 	if metadata.IsInternal(tp.Topic) {

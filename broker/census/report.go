@@ -24,11 +24,10 @@ const (
 // Never raise them. The gate comes in time because items are much smaller now, which TestProducersTakeLittleMemory in storage and
 // TestAbandonedGroupsTakeLittleMemory in coordinator/group check.
 const (
-	producerWeight        = 195
-	groupWeight           = 400
-	offsetTableWeight     = 550
-	offsetWeight          = 110
-	transactionalIDWeight = 370
+	producerWeight    = 195
+	groupWeight       = 400
+	offsetTableWeight = 550
+	offsetWeight      = 110
 )
 
 // These weights are typical sizes. They count for the warning, and not for the gate.
@@ -43,6 +42,10 @@ func weightOfGroup(offsets int) int64 {
 	}
 	return groupWeight + offsetTableWeight + int64(offsets)*offsetWeight
 }
+
+// weightOfTransactionalID doubles the real size, because the gate closes only when the weights fill the whole memory. The other half is
+// for buffers, for the garbage collector, and for the ids of a broker that fails.
+func weightOfTransactionalID(size int) int64 { return 2 * int64(size) }
 
 type key struct {
 	Kind Kind
@@ -159,7 +162,7 @@ func (t *tally) report(limit, hardLimit int64) *Report {
 	})
 	full := hardLimit > 0 && t.byKind[Producers]+t.byKind[Groups]+t.byKind[TransactionalIDs] > hardLimit
 	for i, f := range r.Large {
-		hasGate := f.Kind == Producers || f.Kind == Groups
+		hasGate := f.Kind == Producers || f.Kind == Groups || f.Kind == TransactionalIDs
 		r.Large[i].Closed = full && hasGate && f.Weight > hardLimit/10
 	}
 	return r

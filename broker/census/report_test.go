@@ -22,7 +22,7 @@ func TestThresholds(t *testing.T) {
 		"above the limit":   {100, []item{{Producers, "clicks", 80}, {Groups, "job-1", 11}, {Groups, "clicks", 10}}, "warns clicks* closed job* closed"},
 		"only a target":     {0, []item{{Groups, "job-1", 5000}}, "warns job*"},
 		"a lower target":    {1000, []item{{Groups, "job-1", 950}, {Groups, "shop", 100}}, "warns job* closed shop*"},
-		"transactional ids": {100, []item{{TransactionalIDs, "tx-1", 200}, {Groups, "job-1", 20}}, "warns tx* job* closed"},
+		"transactional ids": {100, []item{{TransactionalIDs, "tx-1", 200}, {Groups, "job-1", 20}}, "warns tx* closed job* closed"},
 		"typical sizes":     {100, []item{{Partitions, "t-1", 300}, {Connections, "SSL", 200}, {Groups, "job-1", 20}}, "warns t* SSL* job*"},
 	} {
 		tally := newTally()

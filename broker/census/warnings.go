@@ -23,7 +23,7 @@ func (k Kind) Cure() string {
 	case Groups:
 		return "Make the application reuse its group.id, and delete the abandoned groups." + seeManual + "#groups"
 	case TransactionalIDs:
-		return "Make the application reuse its transactional.id, and lower transactional.id.expiration.ms." + seeManual + "#other-state"
+		return "Make the application reuse its transactional.id, and lower transactional.id.expiration.ms." + seeManual + "#transactional-ids"
 	case Partitions:
 		return "Delete unused topics, and consider auto.create.topics.enable=false." + seeManual + "#other-state"
 	case Connections:
@@ -50,12 +50,12 @@ func (c *Census) logChanges(before, now *Report) {
 			about(f).Msg(warning)
 		}
 		if f.Closed && !before.closed(f.Kind, f.Example) {
-			about(f).Msg("the broker is short of memory, and rejects new producers or groups of a family")
+			about(f).Msg("the broker is short of memory, and rejects new producers, groups or transactional ids of a family")
 		}
 	}
 	for _, f := range before.Large {
 		if f.Closed && !now.closed(f.Kind, f.Example) {
-			c.o.Log.Info().Str("kind", string(f.Kind)).Str("family", f.Name()).Msg("the broker accepts new producers or groups of a family again")
+			c.o.Log.Info().Str("kind", string(f.Kind)).Str("family", f.Name()).Msg("the broker accepts new producers, groups or transactional ids of a family again")
 		}
 	}
 }

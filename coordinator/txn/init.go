@@ -117,13 +117,16 @@ func (s *Shard) initProducer(st *step, req *kmsg.InitProducerIDRequest, newID in
 // initNew is the first request with a transactional id. Whatever id and epoch a
 // producer believes to have, they are not known any more.
 func (s *Shard) initNew(st *step, req *kmsg.InitProducerIDRequest, newID int64) (*transaction, error) {
-	if newID < 0 {
-		return nil, errNeedProducerID
-	}
 	next := &transaction{
 		id: *req.TransactionalID, producerID: newID, prevProducerID: noProducerID, nextProducerID: noProducerID,
 		timeoutMs: req.TransactionTimeoutMillis, startMs: -1, updatedMs: st.nowMs(), lastEpoch: noEpoch, earlier: noEarlierTransaction,
 		recoveryEpoch: s.recoveryEpoch,
+	}
+	if err := s.admit(next); err != nil {
+		return nil, err
+	}
+	if newID < 0 {
+		return nil, errNeedProducerID
 	}
 	s.put(st, next)
 	return next, nil

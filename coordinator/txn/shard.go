@@ -32,6 +32,8 @@ type Config struct {
 	Held func() bool
 	// FirstProducerID is the lowest id that a producer may begin with; it may be nil.
 	FirstProducerID func() int64
+	// Gate may be nil.
+	Gate Gate
 
 	// Count is told what happens, by all shards; it may be nil.
 	Count func(Event)

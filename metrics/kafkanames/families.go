@@ -14,7 +14,7 @@ func (c *Collector) families(out *series) {
 	for _, f := range report.Large {
 		out.gauge("gregor_state_family_weight_bytes", "Weight of a large family, while all state weighs more than half of the memory limit.",
 			float64(f.Weight), labels, string(f.Kind), f.Name())
-		out.gauge("gregor_state_family_closed", "1 if the broker rejects new producers or groups of a large family.",
+		out.gauge("gregor_state_family_closed", "1 if the broker rejects new producers, groups or transactional ids of a large family.",
 			number(f.Closed), labels, string(f.Kind), f.Name())
 	}
 }

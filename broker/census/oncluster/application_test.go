@@ -108,6 +108,16 @@ func (a *careless) commit(group string) outcomes {
 	return outcomeOf(code, code == kerr.PolicyViolation.Code)
 }
 
+func (a *careless) initTransactions(id string) outcomes {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1000
+	resp, err := req.RequestWith(a.t.Context(), a.client)
+	if err != nil {
+		return outcomes{failed: 1}
+	}
+	return outcomeOf(resp.ErrorCode, resp.ErrorCode == kerr.PolicyViolation.Code)
+}
+
 // repeat takes a step until so many producers or groups were accepted or rejected.
 func (a *careless) repeat(step func(*careless) outcomes, count int, pause time.Duration) (all outcomes) {
 	for all.accepted+all.rejected < count && a.t.Context().Err() == nil {

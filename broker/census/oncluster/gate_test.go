@@ -2,13 +2,13 @@ package oncluster
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
@@ -152,6 +152,40 @@ func TestAGroupForEachRun(t *testing.T) {
 	})
 }
 
+func TestATransactionalIDForEachRequest(t *testing.T) {
+	simulate(t, hardLimit, func(t *testing.T, c *clustertest.Cluster) {
+		const idLength = 1000
+		const fit = 3 * smallLimit / (2 * (280 + idLength))
+		c.CreateTopic("clicks", 1, 3)
+		a := newCareless(t, c.Client(kgo.ClientID("checkout")))
+		useNewID := func(a *careless) outcomes {
+			return a.initTransactions(fmt.Sprintf("checkout-%0*d", idLength-9, rand.Int64()))
+		}
+		got := a.initTransactions("checkout-1")
+		if got.add(a.repeat(useNewID, 2*fit, pause)); got.accepted < fit*98/100 || got.accepted > fit*105/100 {
+			t.Errorf("%+v, and %d fit", got, fit)
+		}
+		wantText(t, doctor(c), "transactional ids named 'checkout*', and rejects new ones", "memory.md#transactional-ids", "from the application checkout")
+
+		killAndRestart(c)
+		if got := a.repeat(useNewID, 20, pause); got.accepted > 0 {
+			t.Errorf("after a restart: %+v", got)
+		}
+		for _, id := range []string{"checkout-1", "shipping"} {
+			if got := a.initTransactions(id); got.accepted != 1 {
+				t.Errorf("%s: %+v", id, got)
+			}
+		}
+
+		c.StopAll()
+		c.StartTogether(allNodes, "transactional.id.expiration.ms=1000", "transaction.remove.expired.transaction.cleanup.interval.ms=10000")
+		time.Sleep(2 * tick)
+		if got := a.repeat(useNewID, 20, pause); got.rejected > 0 {
+			t.Errorf("after the cure: %+v", got)
+		}
+	})
+}
+
 func TestLeaderProtectsAFullFollower(t *testing.T) {
 	onlyFollower := func(id int32, o *node.Options) {
 		if id == 3 {
@@ -183,15 +217,13 @@ func TestATargetWarnsAndRejectsNobody(t *testing.T) {
 		if report := doctor(c); strings.Contains(report, "memory") {
 			t.Errorf("below half of the limit: %s", report)
 		}
-		client := c.Client()
-		if got := newCareless(t, client).repeat((*careless).produce, target/producerWeight*11/10, pause); got.rejected > 0 {
+		a := newCareless(t, c.Client())
+		if got := a.repeat((*careless).produce, target/producerWeight*11/10, pause); got.rejected > 0 {
 			t.Errorf("%+v", got)
 		}
 		for i := range 900 {
-			req := kmsg.NewPtrInitProducerIDRequest()
-			req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprint("import-", i)), 1000
-			if resp, err := req.RequestWith(t.Context(), client); err != nil || resp.ErrorCode != 0 {
-				t.Fatal(resp, err)
+			if got := a.initTransactions(fmt.Sprint("import-", i)); got.accepted != 1 {
+				t.Fatalf("%+v", got)
 			}
 		}
 		for range 15 {

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"slices"
-
 	"github.com/gregor-broker/gregor/internal/topicrule"
 )
 
@@ -14,13 +12,8 @@ func removedByReplacement(img *Image, keys ConfigRules, a ConfigAlteration) func
 		rules := img.TopicRules(a.Resource.Name)
 		return func(key, _ string) bool { return !rules.KeepsOmitted(key) }
 	case a.Resource == allBrokers():
-		// To remove one rule, kafka-configs.sh of Kafka 3 sends the other rules.
-		namesRule := slices.ContainsFunc(a.Ops, func(op ConfigOp) bool { return op.Value != nil && topicrule.IsMeant(op.Key, *op.Value) })
 		return func(key, value string) bool {
-			if topicrule.IsMeant(key, value) {
-				return namesRule
-			}
-			return keys.IsOwnBrokerKey == nil || !keys.IsOwnBrokerKey(key)
+			return !topicrule.IsMeant(key, value) && (keys.IsOwnBrokerKey == nil || !keys.IsOwnBrokerKey(key))
 		}
 	}
 	return func(string, string) bool { return true }

@@ -18,9 +18,9 @@ func TestReplacingTheDefaultsKeepsTopicRules(t *testing.T) {
 	}{
 		{map[string]string{"topic.rule.a": rule, "topic.rule.b": rule, "log.retention.ms": "5"}, "log.retention.ms topic.rule.a topic.rule.b"},
 		{map[string]string{"num.partitions": "3"}, "num.partitions topic.rule.a topic.rule.b"},
-		{map[string]string{"topic.rule.b": rule}, "topic.rule.b"}, // how kafka-configs.sh of Kafka 3 removes a rule
-		{map[string]string{"topic.rule.plugin": "12"}, "topic.rule.b topic.rule.plugin"},
-		{nil, "topic.rule.b"},
+		{map[string]string{"topic.rule.b": rule}, "topic.rule.a topic.rule.b"},
+		{map[string]string{"topic.rule.plugin": "12"}, "topic.rule.a topic.rule.b topic.rule.plugin"},
+		{nil, "topic.rule.a topic.rule.b"},
 	} {
 		replacement := metadata.ConfigAlteration{Resource: allBrokers, Replace: true}
 		for key, value := range step.sent {

@@ -15,6 +15,8 @@ import (
 type Values struct {
 	mu  sync.Mutex // serialises SetDynamic
 	cur atomic.Pointer[layers]
+	// file has the node's own settings, of which SetClusterRetention replaces some in the static layer.
+	file map[string]setting
 	// clusterBacksUp is the argument of the last SetClusterBacksUp.
 	clusterBacksUp atomic.Bool
 	// zooKeeper is zookeeper.connect, which only CheckNewCluster reads.
@@ -35,7 +37,7 @@ type layers struct {
 }
 
 func newValues(static map[string]setting) *Values {
-	v := new(Values)
+	v := &Values{file: static}
 	v.cur.Store(resolve(static, nil, nil))
 	return v
 }

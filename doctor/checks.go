@@ -19,6 +19,7 @@ var clusterChecks = []step{
 	{"The brokers' registrations", (*exam).checkBrokers},
 	{"The nodes", (*exam).askNodes},
 	{"The brokers' settings", (*exam).checkBalancer},
+	{"The default retention", (*exam).checkDefaultRetention},
 	{"The partitions", (*exam).checkPartitions},
 	{"The topic rules", (*exam).checkTopicRules},
 	{"The bucket", (*exam).checkBucket},

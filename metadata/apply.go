@@ -686,6 +686,8 @@ type Delta struct {
 	Features bool
 	// Backup says that the cluster has begun or stopped backing up records.
 	Backup bool
+	// Retention says that Image.ClusterRetention has changed.
+	Retention bool
 	// Tiers holds the partitions whose tier keys came, went or changed.
 	Tiers []PartitionID
 	// Relisted says that the store was listed again between the two images, so that events were missed. What the new image
@@ -727,6 +729,7 @@ func Diff(old, new *Image) *Delta {
 	d.Brokers = diffBrokers(old.brokers, new.brokers)
 	d.Controller = old.controller.fence != new.controller.fence
 	d.Features = !maps.Equal(old.Features(), new.Features())
+	d.Retention = retentionChanged(old, new)
 	d.Backup = old.Backup().Records != new.Backup().Records
 	was, is := old.Link(), new.Link()
 	d.Link = (was == nil) != (is == nil) || was != nil && was.Revision != is.Revision
@@ -771,5 +774,5 @@ func diffBrokers(a, b []*Broker) []int32 {
 // Empty says that nothing differs that anyone outside the controller sees.
 func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Tiers) == 0 && !d.Controller && !d.Link && !d.Features &&
-		!d.Backup
+		!d.Backup && !d.Retention
 }

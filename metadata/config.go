@@ -124,7 +124,7 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 		r.fail(err, message)
 		return
 	}
-	if problem := img.writeCachingProblem(a.Resource.Type, old, next); problem != "" {
+	if problem := img.newKeyProblem(a.Resource.Type, old, next); problem != "" {
 		r.fail(kerr.InvalidConfig, problem)
 		return
 	}

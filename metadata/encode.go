@@ -104,6 +104,8 @@ type regRecord struct {
 	LostRecords   bool  `json:"lostRecords,omitempty"`
 	// Cordoned is what the broker said last. It is kept here so that it holds while the broker is down.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Retention is that of the broker's file. It is kept here so that it holds while the broker is down.
+	Retention *Retention `json:"retention,omitempty"`
 	// Degraded is Broker.Marked.
 	Degraded Degradation `json:"degraded,omitempty"`
 	// Failed is the mark of DeclareFailed.
@@ -166,6 +168,8 @@ type liveRecord struct {
 	TopicDefaults    map[string]string           `json:"topicDefaults,omitempty"`
 	CommonSettings   map[string]string           `json:"commonSettings,omitempty"`
 	InternalSettings map[string]InternalSettings `json:"internalSettings,omitempty"`
+	// Retention is that of Liveness.
+	Retention *Retention `json:"retention,omitempty"`
 }
 
 type configRecord struct {

@@ -1,6 +1,11 @@
 package metadata
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // This file has what nodes of release 0.8.0 must hear from this release, because they know no release number. The other files of this
 // name belong to it. compat-tests/upgrade shows what happens without them. COMPAT(0.8)
@@ -52,15 +57,49 @@ func (i *Image) runsPreviousRelease(id int32) bool {
 	return s != nil && s.liveRev != 0 && s.live.release() < Release
 }
 
-var writeCachingKeys = map[ConfigType]string{ConfigTopic: "write.caching", ConfigBroker: "log.write.caching"}
+// announcedRetention returns what the liveness record says about the broker's file. A broker of 0.8.0 announces only the defaults that
+// it applies, which are those of its file unless a dynamic setting overrides them.
+func (s *brokerState) announcedRetention(img *Image) (_ Retention, known bool) {
+	switch {
+	case !s.alive():
+		return Retention{}, false
+	case s.live.Retention != nil:
+		return *s.live.Retention, true
+	}
+	for _, name := range []string{"", strconv.Itoa(int(s.id))} {
+		dynamic := img.Config(ConfigResource{Type: ConfigBroker, Name: name})
+		_, hasTime := dynamic["log.retention.ms"]
+		if _, hasPolicy := dynamic["log.cleanup.policy"]; hasTime || hasPolicy {
+			return Retention{}, false
+		}
+	}
+	ms, err := strconv.ParseInt(s.live.TopicDefaults["retention.ms"], 10, 64)
+	policy := strings.Split(s.live.TopicDefaults["cleanup.policy"], ",")
+	return Retention{Ms: ms, Delete: slices.Contains(policy, "delete"), Compact: slices.Contains(policy, "compact")}, err == nil
+}
 
-// writeCachingProblem rejects a new or changed value while a node runs 0.8.0. Such a broker would ignore false, and such a controller would
-// reject every other change of the topic. Deleting the setting is always possible.
-func (i *Image) writeCachingProblem(of ConfigType, old, next map[string]string) string {
-	key, applies := writeCachingKeys[of]
-	if value, set := next[key]; !applies || !set || value == old[key] {
+// storeAnnouncedRetention completes a registration that a node of 0.8.0 has written, and reports whether that changes it.
+func (s *brokerState) storeAnnouncedRetention(img *Image, reg *regRecord) (changed bool) {
+	r, known := s.announcedRetention(img)
+	if changed = known && (reg.Retention == nil || *reg.Retention != r); changed {
+		reg.Retention = &r
+	}
+	return changed
+}
+
+var newKeys = map[ConfigType][]string{ConfigTopic: {"write.caching", "delete.internal.topic.enable"}, ConfigBroker: {"log.write.caching"}}
+
+// newKeyProblem rejects a new or changed value of a setting that 0.8.0 lacks, while a node runs that release. Such a broker would ignore the
+// setting, and such a controller would reject every other change of the topic. Deleting the setting is always possible.
+func (i *Image) newKeyProblem(of ConfigType, old, next map[string]string) string {
+	at := slices.IndexFunc(newKeys[of], func(key string) bool {
+		value, set := next[key]
+		return set && value != old[key]
+	})
+	if at < 0 {
 		return ""
 	}
+	key := newKeys[of][at]
 	const needed, problem = 9, "%s needs gregor 0.9.0 or later on all nodes. Upgrade node %d first"
 	for _, b := range i.regs {
 		if b.liveRev != 0 && b.live.release() < needed {

@@ -92,10 +92,10 @@ func TestWriteCachingWaitsForTheUpgrade(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		caching := map[string]string{"write.caching": "true"}
-		if got := img.writeCachingProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {
+		if got := img.newKeyProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {
 			t.Errorf("%s, for a topic: %q", name, got)
 		}
-		if got := img.writeCachingProblem(ConfigTopic, caching, caching) + img.writeCachingProblem(ConfigTopic, caching, nil); got != "" {
+		if got := img.newKeyProblem(ConfigTopic, caching, caching) + img.newKeyProblem(ConfigTopic, caching, nil); got != "" {
 			t.Errorf("%s: the setting cannot be kept or deleted: %s", name, got)
 		}
 	}

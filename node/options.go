@@ -187,6 +187,7 @@ func controllerOptions(o Options, n *Node, endpoints []metadata.Endpoint) contro
 		Stamp:             stamp,
 		Cordoned:          v.AllCordoned,
 		TopicDefaults:     v.AllTopicDefaults,
+		Retention:         new(metadata.Retention(v.FileRetention())),
 		CommonSettings:    v.CommonSettings(),
 		InternalSettings:  metadata.ReadInternalSettings(v.IntIfSet),
 		IgnoresGroups:     slices.Contains(n.security.groupsClaims(), ""),

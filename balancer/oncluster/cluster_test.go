@@ -323,15 +323,15 @@ func TestCommandFailsSoonWithoutAController(t *testing.T) {
 }
 
 func TestABrokerWithAnotherFileIsFilledOnlyOnceItIsLikeTheOthers(t *testing.T) {
-	withCluster(t, 3, []string{"balancer.mode=full", "log.retention.hours=-1"}, func(t *testing.T, c *cluster) {
+	withCluster(t, 3, []string{"balancer.mode=full", "log.retention.bytes=1000000000"}, func(t *testing.T, c *cluster) {
 		c.CreateTopic("t", 8, 3)
-		c.Settings = slices.DeleteFunc(c.Settings, func(line string) bool { return line == "log.retention.hours=-1" })
+		c.Settings = slices.DeleteFunc(c.Settings, func(line string) bool { return line == "log.retention.bytes=1000000000" })
 		c.Start(4)
 		c.awaitStatus("the difference", func(s *balance.Status) bool {
-			return s.State == balance.Idle && len(s.Differences) == 1 && slices.Equal(s.Differences[0].TopicDefaults, []string{"retention.ms"})
+			return s.State == balance.Idle && len(s.Differences) == 1 && slices.Equal(s.Differences[0].TopicDefaults, []string{"retention.bytes"})
 		})
 		c.awaitReplicas(8, 8, 8, 0)
-		c.set("log.retention.ms", "-1", 4)
+		c.set("log.retention.bytes", "1000000000", 4)
 		c.awaitReplicas(6, 6, 6, 6)
 	})
 }

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,6 +21,7 @@ import (
 //     INVALID_REQUEST before v3.
 //   - A topic that a request holds twice, by name or by id, is INVALID_REQUEST,
 //     once.
+//   - Unlike in Kafka, the cluster's own topics are POLICY_VIOLATION until they are unprotected.
 func deleteTopics(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DeleteTopicsRequest)
 	d := topicDeletion{img: b.Cluster.Image(), resp: req.ResponseKind().(*kmsg.DeleteTopicsResponse)}
@@ -38,10 +40,11 @@ func deleteTopics(b *Broker, r *Request) (kmsg.Response, error) {
 		return d.resp, nil
 	}
 	d.check(asked)
+	ctx, cancel := r.withTimeout(req.TimeoutMillis)
+	defer cancel()
+	d.protect(ctx, b)
 	d.meter(r)
 	if len(d.refs) > 0 {
-		ctx, cancel := r.withTimeout(req.TimeoutMillis)
-		defer cancel()
 		for i, res := range b.Cluster.DeleteTopics(ctx, d.refs) {
 			if res.Err == nil {
 				in := r.incident(incident.TopicDeleted)
@@ -55,14 +58,30 @@ func deleteTopics(b *Broker, r *Request) (kmsg.Response, error) {
 	return d.resp, nil
 }
 
+func (d *topicDeletion) topic(ref metadata.TopicRef) *metadata.Topic {
+	if ref.Name == "" {
+		return d.img.TopicByID(ref.ID)
+	}
+	return d.img.Topic(ref.Name)
+}
+
+// protect rejects the topics that have the cluster's own state.
+func (d *topicDeletion) protect(ctx context.Context, b *Broker) {
+	d.refs = slices.DeleteFunc(d.refs, func(ref metadata.TopicRef) bool {
+		t := d.topic(ref)
+		denial := b.ownTopicDenial(ctx, d.img, t)
+		if denial != "" {
+			d.fail(&t.Name, t.ID, kerr.PolicyViolation, denial)
+		}
+		return denial != ""
+	})
+}
+
 // meter keeps what the client's controller_mutation_rate permits (KIP-599):
 // from v5 on, the others get THROTTLING_QUOTA_EXCEEDED.
 func (d *topicDeletion) meter(r *Request) {
 	d.refs = slices.DeleteFunc(d.refs, func(ref metadata.TopicRef) bool {
-		t := d.img.Topic(ref.Name)
-		if ref.Name == "" {
-			t = d.img.TopicByID(ref.ID)
-		}
+		t := d.topic(ref)
 		if t == nil || r.mutate(len(t.Partitions), 5) {
 			return false
 		}

@@ -203,9 +203,9 @@ func TestTopicRulesProtectRecords(t *testing.T) {
 		c.allows(c.purge("old"))
 		c.rejects(c.delete(ledger), "The rule topic.rule.ledger does not allow you to delete the topic shop.ledger.")
 		c.rejects(c.alter(ledger, "retention.ms=1"), "retention.ms=1,")
-		c.rejects(c.alter(ledger, "retention.ms"), "retention.ms=604800000")
+		c.rejects(c.alter(ledger, "retention.ms"), "retention.ms=7776000000")
 		c.rejects(c.alter(ledger, "cleanup.policy=delete,compact"), "cleanup.policy=delete,compact")
-		c.rejects(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("segment.ms=3600000"), ledger)), "retention.ms=604800000")
+		c.rejects(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("segment.ms=3600000"), ledger)), "retention.ms=7776000000")
 
 		for _, id := range slices.Backward(ruledNodes) {
 			c.Stop(id)
@@ -248,7 +248,7 @@ func TestTopicRulesDenyShortening(t *testing.T) {
 		c.allows(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("max.message.bytes=3000000"), "shop.history")))
 		c.rejects(c.alter("shop.history", "min.compaction.lag.ms=1000"), "change min.compaction.lag.ms from 2000 to 1000")
 		c.rejects(c.altered(c.admin.AlterTopicConfigsState(t.Context(), configChange("cleanup.policy=delete"), "shop.history")), "from compact to delete")
-		c.rejects(c.alter("shop.plain", "retention.ms=700000000"), "from 7776000000") // the default of broker 4 alone
+		c.rejects(c.alter("shop.plain", "retention.ms=700000000"), "from 7776000000") // the default of broker 4, which is the longest
 	})
 }
 

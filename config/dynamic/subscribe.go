@@ -21,6 +21,9 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 	var lastOfAll, lastOwn map[string]string
 	return func(d *metadata.Delta, img *metadata.Image) {
 		v.SetClusterBacksUp(img.Backup().Records)
+		if d.Retention {
+			ApplyClusterRetention(v, img)
+		}
 		if !slices.Contains(d.Configs, all) && !slices.Contains(d.Configs, own) {
 			return
 		}

@@ -176,3 +176,6 @@ func Effects(described string) map[string]string {
 	}
 	return effects
 }
+
+// DeleteOwnTopicSetting is the topic setting that allows the deletion of a coordinator's topic or of _schemas, which need no rule to be protected.
+const DeleteOwnTopicSetting = "delete.internal.topic.enable"

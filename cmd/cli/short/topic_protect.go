@@ -42,7 +42,9 @@ func newTopicUnprotect(f *flags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unprotect TOPIC...",
 		Short: "Remove the rules of gregor topic protect, and show the rules that remain",
-		Args:  cobra.MinimumNArgs(1),
+		Long: "Removes the rules of gregor topic protect, and shows the rules that remain. For the cluster's own topics, such as\n" +
+			"__consumer_offsets and _schemas, it also sets delete.internal.topic.enable=true, which allows their deletion.",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return f.changeProtection(cmd, names, (*protection).remove)
 		},
@@ -157,7 +159,7 @@ func (p *protection) add(ctx context.Context) error {
 func (p *protection) rules(described map[string]describedSettings) (rules []requests.SettingChange) {
 	for _, topic := range p.topics {
 		text := "topics:" + topic + " deny:delete|purge"
-		if takesLimits(topic) {
+		if !isOwnTopic(topic) {
 			text += " " + protectingLimits(described[topic].values)
 		}
 		rules = append(rules, requests.Set(protectRulePrefix+topic, &text))
@@ -166,8 +168,9 @@ func (p *protection) rules(described map[string]describedSettings) (rules []requ
 	return rules
 }
 
-func takesLimits(topic string) bool {
-	return !metadata.IsInternal(topic) && topic != metadata.SchemasTopic
+// isOwnTopic says that a topic has the cluster's own state. Rules cannot limit the settings of such a topic.
+func isOwnTopic(topic string) bool {
+	return metadata.IsInternal(topic) || topic == metadata.SchemasTopic
 }
 
 // protectingLimits allows the values that keep at least the records that the present values keep.
@@ -190,7 +193,7 @@ func protectingLimits(values map[string]string) string {
 func (p *protection) pinSettings(ctx context.Context, described map[string]describedSettings) error {
 	var all []requests.Alteration
 	for _, topic := range p.topics {
-		if !takesLimits(topic) {
+		if isOwnTopic(topic) {
 			continue
 		}
 		values := described[topic].values
@@ -207,6 +210,10 @@ func (p *protection) pinSettings(ctx context.Context, described map[string]descr
 		}
 		all = append(all, pins)
 	}
+	return p.alterTopics(ctx, all)
+}
+
+func (p *protection) alterTopics(ctx context.Context, all []requests.Alteration) error {
 	changes, err := requests.AlterSettings(ctx, p.broker, false, all...)
 	errs := map[string]error{}
 	for _, c := range changes {
@@ -223,7 +230,25 @@ func (p *protection) remove(ctx context.Context) error {
 			removals = append(removals, requests.Set(prefix+topic, nil))
 		}
 	}
-	return p.alterRules(ctx, removals, false)
+	if err := p.alterRules(ctx, removals, false); err != nil {
+		return err
+	}
+	return p.allowDeletionOfOwnTopics(ctx)
+}
+
+// allowDeletionOfOwnTopics stores its setting on the topic, so that the next topic of the name is protected again.
+func (p *protection) allowDeletionOfOwnTopics(ctx context.Context) error {
+	var all []requests.Alteration
+	for _, topic := range p.topics {
+		if isOwnTopic(topic) {
+			allow := requests.Set(topicrule.DeleteOwnTopicSetting, new("true"))
+			all = append(all, requests.Alteration{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, Configs: []requests.SettingChange{allow}})
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return p.alterTopics(ctx, all)
 }
 
 func (p *protection) alterRules(ctx context.Context, changes []requests.SettingChange, validateOnly bool) error {

@@ -42,6 +42,9 @@ func TestTopicProtect(t *testing.T) {
 	expect("topic protect neither", `cleanup.policy:"" `)
 	expect("topic create _schemas --if-not-exists -p 1", "<nil>")
 	expect("topic protect _schemas", "deny:delete|purge\n<nil>")
+	expect("topic unprotect _schemas", "no rule applies\n<nil>")
+	expect("topic describe _schemas", "delete.internal.topic.enable=true")
+	expect("topic protect _schemas", "deny:delete|purge\n<nil>")
 
 	b.Reset() // removes the rules, and then the topics
 	expect("topic create both", "<nil>")

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/dynamic"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
@@ -150,6 +151,7 @@ func (p *plan) layout() properties.Node {
 }
 
 func (e *exporter) configure(p *plan, n properties.Node) {
+	dynamic.ApplyClusterRetention(e.Config, p.img) // in Kafka, each leader applies its own file
 	n.Config, n.Written, n.Image = e.Config, e.Written, p.img
 	n.Alone = len(p.nodes) == 1 && e.Config.HasRole("controller")
 	n.MetadataDir = e.metadataOutput()

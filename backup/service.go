@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/metadata"
@@ -52,6 +53,8 @@ type Options struct {
 	MemoryLimit int64
 	// Progress returns the long operations of the cluster.
 	Progress func(context.Context) timeleft.Operations
+	// Adopt gives groups their positions in an undeleted topic.
+	Adopt func(context.Context, []logstate.Position) error
 	// IsOwnTopic says that a topic belongs to the brokers.
 	IsOwnTopic func(topic string) bool
 	Now        func() time.Time

@@ -45,6 +45,8 @@ type Undeleted struct {
 	Point      string    `json:"restorePoint"`
 	// Records is an upper bound.
 	Records int64 `json:"records"`
+	// Groups counts the groups whose offsets the topic brings.
+	Groups int `json:"groups"`
 	// PassedOver describes the other choices, and Missing the records that were given up.
 	PassedOver []string `json:"passedOver,omitempty"`
 	Missing    []string `json:"missing,omitempty"`
@@ -58,7 +60,7 @@ type Undeleted struct {
 	RetentionMs *int64 `json:"retentionMs,omitempty"`
 }
 
-// Undelete creates a topic with the settings and records that a topic had at a restore point. It returns when the topic has its logs.
+// Undelete creates a topic with the settings, records and offsets that a topic had at a restore point. It returns when the topic has its logs.
 func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted, error) {
 	img, name := s.o.Cluster.Image(), cmp.Or(req.As, req.Topic)
 	switch {
@@ -115,12 +117,24 @@ func (s *Service) Undelete(ctx context.Context, req UndeleteRequest) (*Undeleted
 		done.Missing = append(done.Missing, "a committed transaction may be aborted in some partitions, "+
 			"because the topic or "+metadata.TransactionsTopic+" is behind or damaged in the restore point")
 	}
+	positions, err := s.findGroupPositions(ctx, p, order, done)
+	if err != nil {
+		return nil, err
+	}
 	if u.Builders, err = s.awaitBuilds(ctx, order); err != nil {
 		s.cancelBuilds(ctx, u.Topic)
 		return nil, err
 	}
+	// The offsets come first, because a consumer that is still subscribed asks for them as soon as the topic exists.
+	if err := s.adoptPositions(ctx, positions.committed, req, done); err != nil {
+		s.cancelBuilds(ctx, u.Topic)
+		return nil, fmt.Errorf("the offsets of the topic's groups cannot be stored: %w; --skip-missing brings back the topic without them", err)
+	}
 	if err := s.createUndeleted(ctx, p, u); err != nil {
 		return nil, err
+	}
+	if err := s.adoptPositions(ctx, positions.shares, req, done); err != nil {
+		return nil, fmt.Errorf("the topic %s was created, but without the offsets of its share groups: delete it, and repeat the command with --point %s: %w", name, p.Name, err)
 	}
 	if err := s.awaitInstalled(ctx, u); err != nil {
 		return nil, fmt.Errorf("the topic %s was created, but may lack records: delete it, and repeat the command with --point %s: %w", name, p.Name, err)

@@ -115,33 +115,39 @@ func (c *cluster) awaitNoShareLag() {
 	})
 }
 
+func (c *cluster) writeJob(value string) int64 {
+	r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs", Value: []byte(value)}).First()
+	must(c.t, err)
+	return r.Offset
+}
+
+// shareOneOfTwoJobs leaves the share group behind the record "done", and before the record "waiting".
+func (c *cluster) shareOneOfTwoJobs() {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+	}}
+	resp, err := req.RequestWith(c.deadline(), c.client())
+	must(c.t, err)
+	must(c.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	c.writeJob("done")
+	c.acceptShared("done")
+	c.awaitNoShareLag()
+	c.writeJob("waiting")
+	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["jobs-0"].End == 2 })
+}
+
 func TestAShareGroupContinuesAcrossTheGapOfARestore(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
-		write := func(value string) int64 {
-			r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs", Value: []byte(value)}).First()
-			must(t, err)
-			return r.Offset
-		}
-		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
-		}}
-		resp, err := req.RequestWith(c.deadline(), c.client())
-		must(t, err)
-		must(t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
-		write("done")
-		c.acceptShared("done")
-		c.awaitNoShareLag()
-		write("waiting")
-		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["jobs-0"].End == 2 })
+		c.shareOneOfTwoJobs()
 		bucket := c.bucket.Clone()
 		c.StopAll()
 
 		c = restoredFrom(t, bucket, node.TakeBucketOver)
-		offset := write("new")
+		offset := c.writeJob("new")
 		if got := c.acceptShared("new"); !slices.Equal(got, []string{"waiting", "new"}) || offset < 1_000_000 {
 			t.Errorf("the group got %q, and the new record has the offset %d", got, offset)
 		}

@@ -3,6 +3,7 @@ package oncluster
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/backup"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -59,6 +61,57 @@ func TestAnUndeleteCompletesACommit(t *testing.T) {
 		c.undelete(`{"topic":"t","as":"copy","point":"` + point + `"}`)
 		if got := c.readAll("copy", 2); len(got) != 2 {
 			t.Errorf("the topic has %d records", len(got))
+		}
+	})
+}
+
+func TestAnUndeletedTopicBringsItsOffsets(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.start()
+		c.CreateTopic("jobs", 1, 3)
+		c.Produce("jobs", "read", "unread")
+		admin := kadm.NewClient(c.client())
+		for group, at := range map[string]int64{"behind": 1, "finished": 2, "running": 1} {
+			must(t, admin.CommitAllOffsets(c.deadline(), group, kadm.Offsets{"jobs": {0: {Topic: "jobs", At: at, LeaderEpoch: -1, Metadata: group}}}))
+		}
+		point := c.nextPoint()
+		if done := c.undelete(`{"topic":"jobs","as":"copy","point":"` + point + `"}`); done.Groups != 0 {
+			t.Errorf("the copy of a topic that exists has the offsets of %d groups", done.Groups)
+		}
+		_, err := admin.DeleteTopic(c.deadline(), "jobs")
+		must(t, err)
+		for _, n := range c.Nodes() { // franz-go would remember the old topic's id
+			n.Await("the deletion", func(img *metadata.Image) bool { return img.Topic("jobs") == nil })
+		}
+		member := c.client(kgo.ConsumerGroup("running"), kgo.ConsumeTopics("jobs"), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		if done := c.undelete(`{"topic":"jobs"}`); done.Groups != 3 || len(done.Missing) > 0 {
+			t.Errorf("%+v", done)
+		}
+		var got []*kgo.Record
+		for ctx := c.deadline(); len(got) == 0 && ctx.Err() == nil; { // a broker may not know the new topic yet
+			got = member.PollRecords(ctx, 1).Records()
+		}
+		if len(got) != 1 || string(got[0].Value) != "unread" {
+			t.Errorf("the running group has read %v", got)
+		}
+		for group, want := range map[string]int64{"behind": 1, "finished": c.writeJob("new")} {
+			offsets, err := kadm.NewClient(c.client()).FetchOffsets(c.deadline(), group)
+			if got, _ := offsets.Lookup("jobs", 0); err != nil || len(offsets) != 1 || got.At != want || got.Metadata != group {
+				t.Errorf("%s has %+v, want the offset %d: %v", group, offsets, want, err)
+			}
+		}
+	})
+}
+
+func TestAShareGroupContinuesInAnUndeletedTopic(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.start()
+		c.CreateTopic("jobs", 1, 3)
+		c.shareOneOfTwoJobs()
+		c.deletedAndUndeleted(c.nextPoint())
+		c.writeJob("new")
+		if got := c.acceptShared("new"); !slices.Equal(got, []string{"waiting", "new"}) {
+			t.Errorf("the group got %q", got)
 		}
 	})
 }

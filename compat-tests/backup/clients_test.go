@@ -41,7 +41,6 @@ func TestClientsContinue(t *testing.T) {
 			c.restore("")
 		} else {
 			c.run("gregor topic delete undeleted -b localhost:9092\ngregor topic undelete undeleted -b localhost:9092")
-			c.commitForClients(topic) // the offsets were deleted with the topic
 		}
 		members := c.startClients(topic, "before")
 		c.wantConsumed(members, unread)

@@ -54,7 +54,11 @@ var layers = map[string]layer{
 	"coordinator/group/streams":  {ours: []string{"coordinator/records", "metadata"}, third: []string{kmsg, kerr, kbin}},
 	"coordinator/txn":            {ours: []string{"coordinator/runtime", "metadata", "protocol"}, third: []string{kmsg, kerr}},
 	"coordinator/records":        {third: []string{kbin}},
-	"coordinator/records/...":    {},
+	"coordinator/logstate":       {ours: []string{"coordinator/records", "coordinator/share/sharepartition", "metadata", "protocol"}, third: []string{kmsg, kbin}},
+	"coordinator/adopt": {
+		ours: []string{"coordinator/group", "coordinator/logstate", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "metadata"},
+	},
+	"coordinator/records/...": {},
 	"coordinator/txn/driver": {
 		ours:  []string{"coordinator/runtime", "coordinator/group", "coordinator/txn", "metadata", "protocol", "replication", "storage"},
 		third: []string{kmsg, kerr, zerolog},
@@ -144,7 +148,7 @@ var layers = map[string]layer{
 	},
 	"console":            {ours: []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "admin/requests", "broker/failures", "broker/lag", "broker/peer", "link/follow", "console/curves", "config", "coordinator/records", "auth", "metadata", "metadata/balance", "protocol", "schema/registry", "schema/decimal", "schema/decode"}, third: []string{kmsg, kerr, kbin, humanize, udiff}},
 	"node":               {all: true},
-	"link/follow":        {ours: []string{"link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
+	"link/follow":        {ours: []string{"coordinator/logstate", "link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
 	"kraft":              {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
 	"cmd/migrate":        {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
@@ -169,11 +173,11 @@ var layers = map[string]layer{
 
 	// gregor export.
 	"cmd/internal/export": {
-		ours:  []string{"cmd/internal/...", "config", "kraft", "metadata", "metadata/backup", "node", "protocol", "storage", "storage/vfs"},
+		ours:  []string{"cmd/internal/...", "config", "config/dynamic", "coordinator/logstate", "kraft", "metadata", "metadata/backup", "node", "protocol", "storage", "storage/vfs"},
 		third: []string{zerolog},
 	},
 	"cmd/internal/export/etcdlog":      {third: append([]string{"google.golang.org/protobuf"}, etcd...)},
-	"cmd/internal/export/coordinators": {ours: []string{"coordinator/records", "coordinator/share", "coordinator/txn", "metadata", "protocol"}, third: []string{kmsg, kbin}},
+	"cmd/internal/export/coordinators": {ours: []string{"coordinator/logstate", "coordinator/records", "coordinator/share", "coordinator/txn", "metadata"}, third: []string{kmsg}},
 	"cmd/internal/export/properties":   {ours: []string{"auth", "broker/secure", "cmd/internal/transfer", "config", "metadata"}},
 	"cmd/internal/transfer":            {ours: []string{"config"}, third: []string{xsys}},
 
@@ -257,7 +261,7 @@ var layers = map[string]layer{
 	},
 	"backup": {
 		ours: []string{
-			"auth", "broker/adminhttp", "metadata/service", "config", "metadata", "metadata/backup", "metadata/retry", "protocol",
+			"auth", "broker/adminhttp", "metadata/service", "config", "coordinator/logstate", "metadata", "metadata/backup", "metadata/retry", "protocol",
 			"replication", "replication/tier", "replication/tier/object", "storage", "storage/remote",
 		},
 		third: []string{prometheus, kmsg, kerr, klauspost, zerolog, xsync},

@@ -16,6 +16,8 @@ import (
 // anyName is one that no topic or group of a source has. A user who may not ask for it does not see all of them.
 const anyName = "gregor-follow-any-name"
 
+const keepOwnGroups = "With --groups none they keep running, and the cutover brings the offsets that they lack."
+
 // Add looks at a source and, unless that is all, begins to follow it.
 func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	link := metadata.Link{
@@ -167,7 +169,8 @@ func checkHiddenGroups(ctx context.Context, from *source.Source, link *metadata.
 	return nil
 }
 
-// checkOwnGroups refuses a link that would delete groups which nobody has given up.
+// checkOwnGroups refuses a link that would delete groups which nobody has given up. A link for some topics is a later stage of a
+// migration, and leaves these groups alone unless the request says otherwise.
 func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r AddRequest, inspected *Survey) error {
 	if link.Groups == metadata.GroupsNone {
 		return nil
@@ -177,8 +180,11 @@ func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r Add
 	switch {
 	case err != nil:
 		return fmt.Errorf("this cluster's own groups cannot be listed: %w", err)
+	case len(names) > 0 && r.Topics != "" && r.Groups == "" && !r.Forward && !r.ReplaceGroups:
+		link.Groups = metadata.GroupsNone
+		return nil
 	case own.Open > 0:
-		return reject(kerr.PolicyViolation, "This cluster has open transactions of its own. Let them end, or follow only records with --groups none.")
+		return reject(kerr.PolicyViolation, "This cluster has open transactions of its own. Let them end. "+keepOwnGroups)
 	case len(names) == 0 || r.ReplaceGroups && !r.DryRun:
 		return nil
 	case r.DryRun:
@@ -186,7 +192,7 @@ func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r Add
 		return nil
 	}
 	return reject(kerr.PolicyViolation, "This cluster has groups or transactional ids of its own: %s. The source's would take their place. "+
-		"Add --replace-groups to delete them, or follow only records with --groups none.", some(names))
+		keepOwnGroups+" To delete them with their offsets instead, add --replace-groups.", some(names))
 }
 
 func (s *Survey) count(topics []*source.Topic) {

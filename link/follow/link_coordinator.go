@@ -180,8 +180,8 @@ func (d *linkCoordinator) sync(ctx context.Context, link *metadata.Link, view *s
 	d.syncTopics(ctx, link, in, &f)
 	in.checkClosed(d.o.Cluster.Image())
 	f.Obstacles = append(f.Obstacles, in.obstacles...)
-	if link.Groups == metadata.GroupsByOffsets && !link.Switching() {
-		if err := d.copyOffsets(ctx, view); err != nil {
+	if !link.Switching() {
+		if err := d.followOffsets(ctx, link, view); err != nil {
 			f.obstacle("", "%v", err)
 		}
 	}

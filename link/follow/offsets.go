@@ -11,13 +11,21 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
+// followOffsets does what the link's mode asks for the source's current offsets. With metadata.GroupsByLog, they arrive as records.
+func (d *linkCoordinator) followOffsets(ctx context.Context, link *metadata.Link, synced *source.View) (err error) {
+	switch link.Groups {
+	case metadata.GroupsByOffsets:
+		err = d.copyOffsets(ctx, synced)
+	case metadata.GroupsNone:
+		_, err = d.readOffsets(ctx)
+	}
+	return err
+}
+
 // copyOffsets commits here what the source's groups have committed there, and deletes the groups that the source has deleted.
 // synced is the source's metadata to which the mirror topics were last adapted.
 func (d *linkCoordinator) copyOffsets(ctx context.Context, synced *source.View) error {
-	there, unread := d.source.Offsets(ctx)
-	if unread == nil || len(there) > len(d.sourceGroups) {
-		d.sourceGroups = there
-	}
+	there, unknown := d.readOffsets(ctx)
 	if err := d.checkNoTopicVanished(ctx, synced); err != nil {
 		return err
 	}
@@ -29,16 +37,25 @@ func (d *linkCoordinator) copyOffsets(ctx context.Context, synced *source.View) 
 		groups = append(groups, GroupOffsets{Group: g.Group, Share: g.Share, Offsets: offsetsOf(g)})
 	}
 	var deleted []GroupOffsets
-	var unknown error
-	if unread != nil {
-		unknown = fmt.Errorf("The source does not tell the offsets of all groups: %w", unread)
-	} else {
+	if unknown == nil {
 		deleted, unknown = d.deletedGroups(ctx, groups) // first: coordinators that are made just now could not answer
 	}
 	if err := d.o.Coordinators.CopyOffsets(ctx, slices.Concat(groups, deleted)); err != nil {
 		return fmt.Errorf("The offsets of groups cannot be stored: %w", err)
 	}
 	return cmp.Or(unknown, d.checkReservedNames(groups))
+}
+
+// readOffsets returns the offsets that the source tells, and remembers them for the status and for a failover.
+func (d *linkCoordinator) readOffsets(ctx context.Context) ([]source.GroupOffsets, error) {
+	there, unread := d.source.Offsets(ctx)
+	if unread == nil || len(there) > len(d.sourceGroups) {
+		d.sourceGroups = there
+	}
+	if unread != nil {
+		return there, fmt.Errorf("The source does not tell the offsets of all groups: %w", unread)
+	}
+	return there, nil
 }
 
 func offsetsOf(g source.GroupOffsets) []Offset {

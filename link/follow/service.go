@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/link/forward"
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
@@ -42,6 +43,8 @@ type Options struct {
 	Cluster      Cluster
 	Partitions   *replication.Manager
 	Coordinators Coordinators
+	// Adopt gives groups their positions in the topics of a link with metadata.GroupsNone.
+	Adopt func(context.Context, []logstate.Position) error
 	// Ask sends a request to another broker's Service and returns the response.
 	Ask func(ctx context.Context, broker int32, q Question) (Answer, error)
 	// Dial connects to a source without TLS and SASL.

@@ -341,10 +341,12 @@ func hasMisplaced(t *metadata.Topic, s Sleeper) bool {
 func (d *linkCoordinator) cutOverExactly(ctx context.Context, img *metadata.Image, quiet standstill) error {
 	link := img.Link()
 	r := d.gather(ctx, img, true)
-	if link.Groups == metadata.GroupsByOffsets {
-		if err := d.copyOffsets(ctx, cmp.Or(d.source.View(), &source.View{})); err != nil {
-			return err
-		}
+	if err := d.followOffsets(ctx, link, cmp.Or(d.source.View(), &source.View{})); err != nil {
+		return err
+	}
+	var moved Findings // a moved group may have committed at the source since the last look
+	if moved.reportGroups(link, d.sourceGroups); len(moved.Obstacles) > 0 {
+		return errors.New(moved.Obstacles[0].String())
 	}
 	view, ends, err := d.sourceEnds(ctx)
 	switch {
@@ -354,6 +356,9 @@ func (d *linkCoordinator) cutOverExactly(ctx context.Context, img *metadata.Imag
 		return stillWritten(view, quiet.ends, ends)
 	}
 	if err := matches(img, view, ends, r, quiet.aborts); err != nil {
+		return err
+	}
+	if err := d.adoptOffsets(ctx, img, r); err != nil {
 		return err
 	}
 	cutoverOffsets, stranded := cutoverOffsetsOf(img, r)
@@ -389,6 +394,9 @@ func (d *linkCoordinator) cutOverAsIs(ctx context.Context, img *metadata.Image) 
 		}
 	}
 	if err := d.checkOwnOffsets(img); err != nil {
+		return err
+	}
+	if err := d.adoptOffsets(ctx, img, r); err != nil {
 		return err
 	}
 	for _, loss := range losses {

@@ -22,7 +22,7 @@ func newTopicUndelete(f *flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undelete TOPIC",
 		Short: "Bring a deleted topic back from the backup",
-		Long: "Creates a topic with the settings and records of the last restore point that has the deleted topic.\n" +
+		Long: "Creates a topic with the settings, records and offsets of the last restore point that has the deleted topic.\n" +
 			"The command waits until the brokers have loaded the records, and shows the time left.",
 		Example:           "  gregor topic undelete orders\n  gregor topic undelete orders --at 2026-12-24T17:30:00Z --as orders-before",
 		Args:              cobra.ExactArgs(1),
@@ -88,6 +88,9 @@ func printUndeleted(out, warnings io.Writer, done *backup.Undeleted) error {
 	}
 	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", text.OneLine(done.Topic), done.Time.UTC().Format(time.RFC3339))
 	fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, done.Records)
+	if done.Groups > 0 {
+		fmt.Fprintf(out, "It has brought the offsets of %s.\n", text.Count(done.Groups, "group"))
+	}
 	for _, line := range done.PassedOver {
 		fmt.Fprintln(out, "Passed over:", text.OneLine(line))
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -17,8 +17,8 @@ import (
 var errTornEnd = errors.New("the log ends within a batch")
 
 // readCoordinator returns what it has read before an error.
-func readCoordinator(dir, topic string) (coordinators.State, error) {
-	replay := coordinators.NewReplay(topic)
+func readCoordinator(dir, topic string) (logstate.State, error) {
+	replay := logstate.NewReplay(topic)
 	files, err := vfs.OS{}.List(dir)
 	segments := segmentsOf(files)
 	for i, s := range segments {
@@ -27,7 +27,7 @@ func readCoordinator(dir, topic string) (coordinators.State, error) {
 			return replay.State(), err
 		}
 		err = errors.Join(replay.ReadSegment(f), f.Close())
-		if i == len(segments)-1 && errors.Is(err, coordinators.ErrUnfinished) {
+		if i == len(segments)-1 && errors.Is(err, logstate.ErrUnfinished) {
 			err = errTornEnd
 		}
 		if err != nil {
@@ -59,7 +59,7 @@ func (l *replica) noteDamage(err error) error {
 	if _, ofFileSystem := errors.AsType[*fs.PathError](err); err == nil || ofFileSystem {
 		return err
 	}
-	l.Damage, l.Coordinator = err.Error(), coordinators.State{}
+	l.Damage, l.Coordinator = err.Error(), logstate.State{}
 	return nil
 }
 

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/protocol"
@@ -103,7 +103,7 @@ func (s *stopped) writeLog(m *storage.Manager, content testLog) {
 	must(s.t, err)
 	must(s.t, l.TruncateFullyAndStartAt(content.start))
 	for _, epoch := range content.epochs {
-		_, err := l.AppendAsFollower(coordinators.Record{Key: groupKey, Value: make([]byte, 800)}.AppendBatch(nil, l.LogEndOffset(), epoch), epoch)
+		_, err := l.AppendAsFollower(logstate.Record{Key: groupKey, Value: make([]byte, 800)}.AppendBatch(nil, l.LogEndOffset(), epoch), epoch)
 		must(s.t, err)
 	}
 	l.SetHighWatermark(content.committed)
@@ -255,7 +255,7 @@ func TestObstaclesLeaveNothingBehind(t *testing.T) {
 		}},
 		"hanging transactions": {forcible: true, cause: func(s *stopped) {
 			s.open(1, func(m *storage.Manager) {
-				_, err := m.Logs()[0].AppendAsFollower(coordinators.Record{Producer: &protocol.Producer{ID: 4}}.AppendBatch(nil, 7, 0), 0)
+				_, err := m.Logs()[0].AppendAsFollower(logstate.Record{Producer: &protocol.Producer{ID: 4}}.AppendBatch(nil, 7, 0), 0)
 				must(t, err)
 			})
 		}},

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
@@ -73,7 +73,7 @@ func (e *exporter) writeCoordinators(ctx context.Context, p *plan, d directory, 
 	return nil
 }
 
-func writeCoordinator(m *storage.Manager, l replica, live []coordinators.Record) error {
+func writeCoordinator(m *storage.Manager, l replica, live []logstate.Record) error {
 	cfg := storage.DefaultLogConfig()
 	cfg.SegmentMs = math.MaxInt64 // the records' timestamps are not in order
 	log, err := m.CreateLogIn(m.DirPaths()[0], l.TopicPartition, storage.TopicID(l.TopicID), cfg)

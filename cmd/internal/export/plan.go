@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/config/dynamic"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
@@ -222,10 +223,10 @@ func (p *plan) assignedLogs() map[storage.TopicPartition]map[int32]*replica {
 }
 
 func (p *plan) convertCoordinators(logs []*replica) (err error) {
-	live := map[string][][]coordinators.Record{}
+	live := map[string][][]logstate.Record{}
 	for _, t := range p.img.Topics() {
 		if metadata.IsInternal(t.Name) {
-			live[t.Name] = make([][]coordinators.Record, len(t.Partitions))
+			live[t.Name] = make([][]logstate.Record, len(t.Partitions))
 		}
 	}
 	for _, l := range logs {
@@ -233,7 +234,9 @@ func (p *plan) convertCoordinators(logs []*replica) (err error) {
 			live[l.Topic][l.Partition] = l.Coordinator.Records
 		}
 	}
-	if p.coordinators, err = coordinators.Convert(p.img, live, p.release.Features); err != nil {
+	// The time comes from the reports, so that all nodes write equal replicas.
+	last := slices.MaxFunc(p.reports, func(a, b *report) int { return cmp.Compare(a.PreparedMs, b.PreparedMs) })
+	if p.coordinators, err = coordinators.Convert(p.img, live, p.release.Features, last.PreparedMs); err != nil {
 		return err
 	}
 	p.checkCoordinators(logs)

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -26,7 +26,9 @@ type report struct {
 	// ID is random, and ties the report to the outputs of one run of Prepare.
 	ID string
 	// Source is a digest of gregor's files.
-	Source             string
+	Source string
+	// PreparedMs is the time of the report.
+	PreparedMs         int64
 	Cluster            string
 	Node               int32
 	Broker, Controller bool
@@ -58,7 +60,7 @@ type replica struct {
 	Epochs                             []storage.EpochStart
 	// OpenProducers have a transaction without a marker.
 	OpenProducers []int64
-	Coordinator   coordinators.State
+	Coordinator   logstate.State
 	// Damage says why a coordinator's log cannot be read. The plan leaves such a replica out.
 	Damage string
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
@@ -87,7 +88,7 @@ func (e *exporter) inspect(ctx context.Context) (r *report, err error) {
 	}
 	r = &report{
 		ID: rand.Text(), Node: v.NodeID(), Broker: v.HasRole("broker"), Controller: v.HasRole("controller"),
-		TopicDefaults: properties.TopicDefaults(v), Dirs: e.dirs,
+		TopicDefaults: properties.TopicDefaults(v), Dirs: e.dirs, PreparedMs: time.Now().UnixMilli(),
 	}
 	for i, d := range e.dirs {
 		if !d.HasLogs || !r.Broker {

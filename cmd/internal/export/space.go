@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -109,7 +109,7 @@ func bytesToCopy(dir string, l replica) (bytes int64, _ error) {
 }
 
 // rewrittenBytes estimates a coordinator's new log, which has a batch for each record.
-func rewrittenBytes(live []coordinators.Record) (bytes int64) {
+func rewrittenBytes(live []logstate.Record) (bytes int64) {
 	const recordHeaderBytes = 10
 	for _, r := range live {
 		bytes += int64(protocol.BatchHeaderLen + recordHeaderBytes + len(r.Key) + len(r.Value))

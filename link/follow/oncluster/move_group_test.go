@@ -166,6 +166,17 @@ func TestGroupThatHasFledKeepsItsProgress(t *testing.T) {
 	})
 }
 
+func TestCommitAtTheSourceJustBeforeTheCutover(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := withOffsetsLink(t, c)
+		f.commit(f.source, "billing", "orders", 1)
+		f.mustMove("billing", toGregor)
+		time.Sleep(2 * time.Second) // between two looks at the source
+		f.commit(f.source, "billing", "orders", 4)
+		f.switchExpires("has committed at the source")
+	})
+}
+
 func TestGroupThatHasFledAfterItsOffsetsExpired(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := withOffsetsLink(t, c)

@@ -7,18 +7,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/coordinator/records"
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Converted is the content of the coordinators' topics for Kafka.
 type Converted struct {
 	// Topics has the records of each partition, by topic.
-	Topics map[string][][]Record
+	Topics map[string][][]logstate.Record
 	// Unfinished has the producer ids of the transactions that Kafka will end.
 	Unfinished map[int64]bool
 	// Unsupported has the groups whose protocol Kafka lacks. Only their committed offsets are in Topics.
@@ -26,14 +26,19 @@ type Converted struct {
 
 	img      *metadata.Image
 	features map[string]int16
+	exportMs int64
 }
 
 // Convert takes the live records of each partition, by topic. features are the highest levels that Kafka supports.
-func Convert(img *metadata.Image, live map[string][][]Record, features map[string]int16) (*Converted, error) {
-	c := &Converted{Topics: map[string][][]Record{}, Unfinished: map[int64]bool{}, Unsupported: map[string]bool{}, img: img, features: features}
+//
+// Offsets and empty groups get the time exportMs. gregor keeps an old offset while its records can be read, or while its group has members.
+// Kafka would expire such an offset with its first check, before the consumers have returned.
+func Convert(img *metadata.Image, live map[string][][]logstate.Record, features map[string]int16, exportMs int64) (*Converted, error) {
+	c := &Converted{Topics: map[string][][]logstate.Record{}, Unfinished: map[int64]bool{}, Unsupported: map[string]bool{}}
+	c.img, c.features, c.exportMs = img, features, exportMs
 	for name, partitions := range live {
 		t := img.Topic(name)
-		c.Topics[name] = make([][]Record, t.Followed())
+		c.Topics[name] = make([][]logstate.Record, t.Followed())
 		for n, partition := range partitions {
 			if name == metadata.OffsetsTopic {
 				partition = groupsBeforeOffsets(partition)
@@ -49,18 +54,18 @@ func Convert(img *metadata.Image, live map[string][][]Record, features map[strin
 }
 
 // groupsBeforeOffsets keeps Kafka from creating a classic group for an offset whose group has another protocol.
-func groupsBeforeOffsets(all []Record) []Record {
-	ordered := slices.DeleteFunc(slices.Clone(all), Record.isOffset)
+func groupsBeforeOffsets(all []logstate.Record) []logstate.Record {
+	ordered := slices.DeleteFunc(slices.Clone(all), logstate.Record.IsOffset)
 	for _, record := range all {
-		if record.isOffset() {
+		if record.IsOffset() {
 			ordered = append(ordered, record)
 		}
 	}
 	return ordered
 }
 
-func (c *Converted) add(t *metadata.Topic, partition int32, record Record) (err error) {
-	key := record.id()
+func (c *Converted) add(t *metadata.Topic, partition int32, record logstate.Record) (err error) {
+	key := record.ID()
 	if t.Name == metadata.ShareStateTopic {
 		key, _ = share.CoordinatorKeyOf(record.Key)
 	}
@@ -68,15 +73,17 @@ func (c *Converted) add(t *metadata.Topic, partition int32, record Record) (err 
 		return nil // no coordinator has served this record
 	}
 	if feature := neededFeature(t.Name, record); feature != "" && c.features[feature] == 0 {
-		c.Unsupported[record.id()] = true
+		c.Unsupported[record.ID()] = true
 		return nil
 	}
 	switch {
 	case t.Name == metadata.TransactionsTopic:
 		record.Value, err = c.transaction(record)
-	case t.Name == metadata.OffsetsTopic && record.isOffset():
+	case t.Name == metadata.OffsetsTopic && record.IsOffset():
 		record.Value, err = c.committedOffset(record)
-	case t.Name == metadata.ShareStateTopic && record.kind() == records.TypeShareSnapshot:
+	case t.Name == metadata.OffsetsTopic && record.Kind() == records.TypeGroupMetadata:
+		record.Value, err = c.classicGroup(record)
+	case t.Name == metadata.ShareStateTopic && record.Kind() == records.TypeShareSnapshot:
 		record.Value, err = shareSnapshot(record)
 	}
 	to := metadata.HashShard(key, t.Followed(), false)
@@ -84,8 +91,8 @@ func (c *Converted) add(t *metadata.Topic, partition int32, record Record) (err 
 	return err
 }
 
-func neededFeature(topic string, record Record) string {
-	switch kind := record.kind(); {
+func neededFeature(topic string, record logstate.Record) string {
+	switch kind := record.Kind(); {
 	case topic == metadata.ShareStateTopic:
 		return "share.version"
 	case topic == metadata.TransactionsTopic, kind <= records.TypeGroupMetadata:
@@ -103,7 +110,7 @@ const firstOwnTag = tagged.Receipts
 
 // transaction gives a transaction all partitions of __consumer_offsets if it has one of them. The record does not name the group, whose
 // offsets may have moved, or may not have been sent yet. A marker in the other partitions has no effect.
-func (c *Converted) transaction(record Record) ([]byte, error) {
+func (c *Converted) transaction(record logstate.Record) ([]byte, error) {
 	v := kmsg.NewTxnMetadataValue()
 	if err := v.ReadFrom(record.Value); err != nil {
 		return nil, err
@@ -132,7 +139,7 @@ func (c *Converted) transaction(record Record) ([]byte, error) {
 }
 
 // committedOffset stores the offset that gregor's OffsetFetch returns, which lies after the gap of a restore. Kafka knows no gaps.
-func (c *Converted) committedOffset(record Record) ([]byte, error) {
+func (c *Converted) committedOffset(record logstate.Record) ([]byte, error) {
 	key, v := kmsg.NewOffsetCommitKey(), kmsg.NewOffsetCommitValue()
 	if err := errors.Join(key.ReadFrom(record.Key), v.ReadFrom(record.Value)); err != nil {
 		return nil, err
@@ -148,25 +155,27 @@ func (c *Converted) committedOffset(record Record) ([]byte, error) {
 		}
 		return v.CommitTimestamp <= g.MadeMs
 	})
-	if after == v.Offset {
-		return record.Value, nil
+	if after != v.Offset {
+		v.Offset, v.LeaderEpoch = after, -1
 	}
-	v.Offset, v.LeaderEpoch = after, -1
+	v.CommitTimestamp = max(v.CommitTimestamp, c.exportMs)
+	return v.AppendTo(nil), nil
+}
+
+// classicGroup renews the time since which a group is empty, from which Kafka counts the age of the group's offsets.
+func (c *Converted) classicGroup(record logstate.Record) ([]byte, error) {
+	v := kmsg.NewGroupMetadataValue()
+	if err := v.ReadFrom(record.Value); err != nil || len(v.Members) > 0 {
+		return record.Value, err
+	}
+	v.CurrentStateTimestamp = max(v.CurrentStateTimestamp, c.exportMs)
 	return v.AppendTo(nil), nil
 }
 
 // shareSnapshot resets the state epoch, which gregor takes from the clock. Kafka uses the group's epoch, which is far lower, and so
 // would fence every reset of the group's offsets.
-func shareSnapshot(record Record) ([]byte, error) {
+func shareSnapshot(record logstate.Record) ([]byte, error) {
 	v, err := records.Decode[records.ShareSnapshotValue](record.Value)
 	v.StateEpoch = 0
 	return records.Encode(v), err
-}
-
-// AppendBatch appends the record as a batch of its own.
-func (r Record) AppendBatch(dst []byte, offset int64, leaderEpoch int32) []byte {
-	params := protocol.BatchParams{
-		BaseOffset: offset, LeaderEpoch: leaderEpoch, BaseTimestamp: r.Timestamp, Transactional: r.Producer != nil, Producer: r.Producer,
-	}
-	return protocol.AppendBatch(dst, params, []protocol.Record{{Key: r.Key, Value: r.Value}})
 }

@@ -1,4 +1,4 @@
-package coordinators
+package logstate
 
 import (
 	"bufio"
@@ -64,6 +64,21 @@ func (r *Replay) ReadSegment(segment io.Reader) error {
 	return batches.Err()
 }
 
+// ApplyBatches applies the log's next batches, which must be whole.
+func (r *Replay) ApplyBatches(batches []byte) error {
+	for len(batches) > 0 {
+		b, rest, err := protocol.NextBatch(batches)
+		if err == nil {
+			err = r.applyBatch(b)
+		}
+		if err != nil {
+			return err
+		}
+		batches = rest
+	}
+	return nil
+}
+
 // ErrUnfinished is the error of a segment that ends with a part of a batch, or with preallocated zeros.
 var ErrUnfinished = errors.New("the segment ends within a batch")
 
@@ -118,7 +133,7 @@ func (r *Replay) apply(record Record) {
 			r.undecided[record.Producer.ID] = map[string]Record{}
 		}
 		r.undecided[record.Producer.ID][key] = record
-	case r.topic == metadata.ShareStateTopic && record.kind() == records.TypeShareUpdate:
+	case r.topic == metadata.ShareStateTopic && record.Kind() == records.TypeShareUpdate:
 		r.live[key] = append(r.live[key], record)
 	default:
 		r.live[key] = []Record{record}
@@ -127,7 +142,7 @@ func (r *Replay) apply(record Record) {
 
 // identity is equal for records that describe the same thing. Committed offsets and share partitions each have two record types.
 func (r *Replay) identity(record Record) string {
-	if r.topic == metadata.ShareStateTopic || r.topic == metadata.OffsetsTopic && record.isOffset() {
+	if r.topic == metadata.ShareStateTopic || r.topic == metadata.OffsetsTopic && record.IsOffset() {
 		return "\x00\x00" + string(record.Key[typeBytes:])
 	}
 	return string(record.Key)
@@ -138,7 +153,7 @@ func (r *Replay) noteRecoveryCheck(tombstone Record) {
 	if r.topic != metadata.TransactionsTopic {
 		return
 	}
-	switch tombstone.id() {
+	switch tombstone.ID() {
 	case "__gregor_survey_due":
 		r.recovering = true
 	case "__gregor_survey_done":
@@ -178,17 +193,28 @@ func (r *Replay) State() State {
 // Every key begins with the record type and the group id or transactional id.
 const typeBytes = 2
 
-func (r Record) kind() int16 {
+// Kind returns the record's type.
+func (r Record) Kind() int16 {
 	key := kbin.Reader{Src: r.Key}
 	return key.Int16()
 }
 
-func (r Record) id() string {
+// ID returns the group id or transactional id.
+func (r Record) ID() string {
 	key := kbin.Reader{Src: r.Key}
 	key.Int16()
 	return key.String()
 }
 
-func (r Record) isOffset() bool {
-	return r.kind() == records.TypeOffsetCommit || r.kind() == records.TypeLegacyOffsetCommit
+// IsOffset says that a record of __consumer_offsets is a committed offset.
+func (r Record) IsOffset() bool {
+	return r.Kind() == records.TypeOffsetCommit || r.Kind() == records.TypeLegacyOffsetCommit
+}
+
+// AppendBatch appends the record as a batch of its own.
+func (r Record) AppendBatch(dst []byte, offset int64, leaderEpoch int32) []byte {
+	params := protocol.BatchParams{
+		BaseOffset: offset, LeaderEpoch: leaderEpoch, BaseTimestamp: r.Timestamp, Transactional: r.Producer != nil, Producer: r.Producer,
+	}
+	return protocol.AppendBatch(dst, params, []protocol.Record{{Key: r.Key, Value: r.Value}})
 }

@@ -1,4 +1,4 @@
-package coordinators
+package logstate
 
 import (
 	"bytes"
@@ -72,6 +72,10 @@ func FuzzReplay(f *testing.F) {
 		}
 		first, second := NewReplay(metadata.OffsetsTopic), NewReplay(metadata.OffsetsTopic)
 		_ = first.ReadSegment(bytes.NewReader(segment))
+		_ = NewReplay(metadata.ShareStateTopic).ApplyBatches(segment)
+		for _, topic := range []string{metadata.OffsetsTopic, metadata.ShareStateTopic} {
+			_, _ = first.State().Positions(topic, orders, nil)
+		}
 		var rewritten []byte
 		for offset, r := range first.State().Records {
 			rewritten = r.AppendBatch(rewritten, int64(offset), 0)

@@ -13,8 +13,8 @@ type Gate interface {
 	AdmitsTransactionalID(id string, size int) bool
 }
 
-// admit comes before a client's request stores a new transactional id. The error is not retriable, so that the application fails with a
-// cause and not with a timeout.
+// admit comes before a client's request stores a new transactional id. The error is not retriable, so that the application learns the
+// cause.
 func (s *Shard) admit(tx *transaction) error {
 	if s.cfg.Gate == nil || s.cfg.Gate.AdmitsTransactionalID(tx.id, tx.size()) {
 		return nil

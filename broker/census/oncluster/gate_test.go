@@ -2,7 +2,6 @@ package oncluster
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
@@ -158,8 +157,10 @@ func TestATransactionalIDForEachRequest(t *testing.T) {
 		const fit = 3 * smallLimit / (2 * (280 + idLength))
 		c.CreateTopic("clicks", 1, 3)
 		a := newCareless(t, c.Client(kgo.ClientID("checkout")))
+		requests := 0
 		useNewID := func(a *careless) outcomes {
-			return a.initTransactions(fmt.Sprintf("checkout-%0*d", idLength-9, rand.Int64()))
+			requests++
+			return a.initTransactions(fmt.Sprintf("checkout-%0*d", idLength-9, requests))
 		}
 		got := a.initTransactions("checkout-1")
 		if got.add(a.repeat(useNewID, 2*fit, pause)); got.accepted < fit*98/100 || got.accepted > fit*105/100 {
@@ -168,7 +169,8 @@ func TestATransactionalIDForEachRequest(t *testing.T) {
 		wantText(t, doctor(c), "transactional ids named 'checkout*', and rejects new ones", "memory.md#transactional-ids", "from the application checkout")
 
 		killAndRestart(c)
-		if got := a.repeat(useNewID, 20, pause); got.accepted > 0 {
+		// A broker can have room for an id, for example because the group billing has got another coordinator.
+		if got := a.repeat(useNewID, 20, pause); got.accepted > fit*2/100 {
 			t.Errorf("after a restart: %+v", got)
 		}
 		for _, id := range []string{"checkout-1", "shipping"} {

@@ -140,7 +140,7 @@ func (s InternalSettings) InitialFactor(img *Image, topic string) int {
 // replicas, the default would stop the topic at each restart of a broker, so the cluster's min.insync.replicas applies. That the
 // topic then lacks the setting also shows that it is due with the third replica.
 func (s InternalSettings) OwnMinISR(factor int) int {
-	if s.MinISR > 0 || factor == InternalMinISR {
+	if s.MinISR > 0 || factor == 2 {
 		return s.MinISR
 	}
 	return InternalMinISR

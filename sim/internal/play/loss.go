@@ -30,7 +30,7 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 	if h.Start == h.End {
 		finding += ", while all records had expired"
 	}
-	if c.disaster == nil || !c.hasGivenUpSafety(t, old) {
+	if c.disaster == nil || !c.hasGivenUpSafety(t) {
 		c.sim.failf("%s", finding)
 	}
 	where, diverges := c.betterLog(h, old, leader, kept), h.filesAt(leader).read().End > kept
@@ -43,13 +43,10 @@ func (c *cluster) judgeComparison(h *history, t *metadata.Topic, old, next *meta
 }
 
 // hasGivenUpSafety tells whether a disaster has had one of the documented causes of a loss. Power cuts are none.
-func (c *cluster) hasGivenUpSafety(t *metadata.Topic, old *metadata.Partition) bool {
-	isAway := func(id int32) bool { return !c.machine(id).isUp() }
-	timeout := c.sim.RecoveryTimeout
-	timedOut := timeout != defaultRecoveryTimeout && time.Since(c.disaster.began) >= timeout && slices.ContainsFunc(old.Replicas, isAway)
+func (c *cluster) hasGivenUpSafety(t *metadata.Topic) bool {
 	return !excuse.Check("P3 power cuts lose nothing").Unless("write caching", c.sim.commitsUnsynced()).
 		Unless("lost files", slices.ContainsFunc(c.brokers(), (*machine).hasLostFiles)).Unless("unclean election", c.mayBeUnclean(t)).
-		Unless("unregistered broker", c.disaster.unregisters).Unless("absent replica", timedOut).Fails(true)
+		Unless("unregistered broker", c.disaster.unregisters).Fails(true)
 }
 
 func (c *cluster) mayBeUnclean(t *metadata.Topic) bool {

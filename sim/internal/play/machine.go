@@ -120,9 +120,7 @@ func (m *machine) settings() []string {
 	const key = "unclean.recovery.timeout.ms"
 	lines := slices.DeleteFunc(m.s.properties(m), func(line string) bool { return strings.HasPrefix(line, key+"=") })
 	if m.release == today {
-		if m.s.RecoveryTimeout != defaultRecoveryTimeout { // any line with this key also ends the waits that have no limit by default
-			lines = append(lines, setting(key, millis(m.s.RecoveryTimeout)))
-		}
+		lines = append(lines, setting(key, millis(m.s.RecoveryTimeout)))
 		lines = append(lines, m.s.balancerSettings()...)
 		if m.s.WriteCaching {
 			lines = append(lines, "log.write.caching=true")

@@ -177,10 +177,9 @@ func (sc *scenario) commitsUnsynced() bool {
 	return !sc.Flush && (sc.WriteCaching || formerRelease != nil)
 }
 
-// bearsPowerCuts tells whether power cuts must lose nothing, however they overlap with other faults. If only the leader has synced a
-// record, the election has to wait for that broker, and a fault may last longer than a short timeout.
+// bearsPowerCuts tells whether power cuts must lose nothing, however they overlap with other faults.
 func (sc *scenario) bearsPowerCuts() bool {
-	return sc.Flush || !sc.commitsUnsynced() && sc.RecoveryTimeout == defaultRecoveryTimeout
+	return sc.Flush || !sc.commitsUnsynced()
 }
 
 // syncing names the setting that decides who syncs.

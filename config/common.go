@@ -47,6 +47,11 @@ func (v *Values) addCoordinatorSettings(common map[string]string) {
 	for _, name := range coordinatorLimits {
 		common[name] = strconv.FormatInt(v.number(name), 10)
 	}
+	// The setting changes the rule for expiry even if it has the default's value.
+	const inFile = "offsets.retention.minutes in the file"
+	if common[inFile] = "unset"; v.IsSet("offsets.retention.minutes") {
+		common[inFile] = "set"
+	}
 	asSet := func(list []string) string { return strings.Join(slices.Sorted(slices.Values(list)), ",") }
 	common["group.coordinator.rebalance.protocols"] = asSet(v.List("group.coordinator.rebalance.protocols"))
 	common["group.consumer.assignors"] = asSet(v.ConsumerAssignors())

@@ -30,7 +30,7 @@ func TestCommonSettings(t *testing.T) {
 		"super.users=User:b; User:a;": true, "remote.storage.url=s3://bucket/kafka/?region=eu-west-1": true, "remote.log.storage.system.enable=true": true,
 		"authorizer.class.name": false, "super.users=User:a": false, "allow.everyone.if.no.acl.found=true": false,
 		"remote.storage.url": false, "remote.storage.url=s3://bucket/other": false, "remote.log.storage.system.enable=false": false,
-		"offsets.retention.minutes=010080": true, "group.coordinator.rebalance.protocols=streams, classic,consumer": true, "group.coordinator.threads=1": true,
+		"offsets.retention.minutes=10080": false, "transaction.max.timeout.ms=0900000": true, "group.coordinator.rebalance.protocols=streams, classic,consumer": true, "group.coordinator.threads=1": true,
 		"offsets.retention.minutes=1": false, "transaction.max.timeout.ms=3600000": false, "group.coordinator.rebalance.protocols=classic": false,
 	} {
 		if got := with(change); maps.Equal(got, with("")) != same {

@@ -148,7 +148,7 @@ func (v *visit) chartGroups(rows []groupRow, topic string) {
 	}
 	all := v.graphs(q)
 	for i := range rows {
-		if r := &rows[i]; r.HasLag && !r.Lag.AtMost && r.Kind != "share" { // The curves follow committed offsets.
+		if r := &rows[i]; r.HasLag && !(r.Lag.AtMost && r.Active()) && r.Kind != "share" { // The curves of a running group follow its committed offsets.
 			r.Chart = all.chart(curves.Key{Measure: curves.Lag, Topic: topic, Group: r.Name})
 		}
 	}

@@ -63,8 +63,9 @@ func (v *visit) linesOf(d *requests.Group, committed map[partition]place) []*gro
 		}
 		return lines[p]
 	}
+	var withOffsets []string
 	for p, at := range committed {
-		line(p).place = at
+		line(p).place, withOffsets = at, append(withOffsets, p.Topic)
 	}
 	for _, m := range d.Members {
 		reader := &member{m}
@@ -74,7 +75,7 @@ func (v *visit) linesOf(d *requests.Group, committed map[partition]place) []*gro
 			}
 		}
 	}
-	for _, name := range d.Subscribed {
+	for _, name := range d.WholeTopics(withOffsets) {
 		if t, err := v.topic(name); err == nil {
 			for _, p := range partitionsOf(t) {
 				line(p)
@@ -87,9 +88,11 @@ func (v *visit) linesOf(d *requests.Group, committed map[partition]place) []*gro
 // addLags completes the rows of a list with their members and their lag in one topic, or with an empty name in all topics.
 func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]place, topic string) {
 	const atOnce = 16
-	descriptions := slices.Repeat([]*requests.Group{{}}, len(rows))
+	descriptions := make([]*requests.Group, len(rows))
 	overlap.Limited(atOnce, rows, func(i int, g groupRow) {
+		descriptions[i] = &requests.Group{}
 		if !g.Active() {
+			descriptions[i].Subscribes = g.Kind == "streams" || g.Protocol == "consumer"
 			return
 		}
 		if d, err := v.describeAs(g.Kind, &g); err == nil { // the request for the offsets has reported a coordinator that fails

@@ -30,6 +30,8 @@ type backlog struct {
 	atLastOffset time.Duration
 	// atTransaction says that a read_committed consumer gets no record from here until an open transaction ends.
 	atTransaction bool
+	// atMost says that the group has no offset here, so that the backlog counts from the log start.
+	atMost bool
 }
 
 func (b backlog) String() string { return fmt.Sprint(b.Topic, "-", b.Partition) }
@@ -54,7 +56,7 @@ func (e *exam) measureLag(ctx context.Context, groups []*groupExam) {
 				committed, ends = append(committed, at), append(ends, lag.EndOf(at.Topic, at.Partition))
 			}
 		}
-		for _, at := range g.unassigned() {
+		for _, at := range append(g.unassigned(), g.unattended()...) {
 			committed, ends = append(committed, at), append(ends, lag.EndOf(at.Topic, at.Partition))
 		}
 		ends = append(ends, g.uncommitted()...)
@@ -97,7 +99,21 @@ func (g *groupExam) findBacklogs(bounds, unread map[lag.Position]lag.Unread) {
 			g.behind = append(g.behind, b)
 		}
 	}
+	for _, at := range g.unattended() {
+		if b, hasRecords := g.backlogAt(at, bounds, unread); hasRecords {
+			b.Offset, b.atMost = b.logStart, true
+			g.behind = append(g.behind, b)
+		}
+	}
 	slices.SortFunc(g.behind, compareBacklogs)
+}
+
+// unattended returns the offset 0 in each partition that a stopped group reads and has no offset for.
+func (g *groupExam) unattended() (positions []lag.Position) {
+	for topic, p := range g.Unattended {
+		positions = append(positions, lag.Position{Topic: topic, Partition: p})
+	}
+	return positions
 }
 
 // compareBacklogs puts the largest first, and equal ones in the order of their partitions.

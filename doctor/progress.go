@@ -44,8 +44,12 @@ func (g *groupExam) checkProgress() {
 	case stuck >= 0 && g.activeFor() > stillNoted && (g.Members > 0 || assigns || restarts):
 		g.reportStuck(g.behind[stuck])
 	case g.Members == 0 && !assigns:
+		size := fmt.Sprint(total)
+		if slices.ContainsFunc(g.behind, func(b backlog) bool { return b.atMost }) {
+			size = "at most " + size
+		}
 		f := g.reportGroup(warningIf(g.shouldRun()), "group-no-members", topics,
-			"has no members, and a lag of %d in %s", total, text.Few(topics)).
+			"has no members, and a lag of %s in %s", size, text.Few(topics)).
 			cureBy("Start the consumers. If the group is no longer needed, run:", command("group delete", g.Group))
 		if departure.Event != "" {
 			f.detail("The last member was %s, until %v ago (%s).", clientAt(departure.Client, departure.Host), rounded(g.now.Sub(departure.Time)), departure.Cause())

@@ -52,6 +52,9 @@ type topicRecord struct {
 	StrictSinceMs int64         `json:"strictSinceMs,omitempty"`
 	// DefaultFactor may be dropped by older writers. The topic then keeps the replicas that it has.
 	DefaultFactor bool `json:"defaultFactor,omitempty"`
+	// Older writers drop BeganEmpty and Growth too. Groups then begin in these partitions where auto.offset.reset says.
+	BeganEmpty bool     `json:"beganEmpty,omitempty"`
+	Growth     []Growth `json:"growth,omitempty"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.

@@ -105,7 +105,7 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(kerr.PolicyViolation, problem)
 		return
 	}
-	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs, DefaultFactor: t.defaultFactor}
+	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs, DefaultFactor: t.defaultFactor, BeganEmpty: !t.built}
 	if !t.built && !img.defaultValidation().with(configs).relaxed {
 		topic.StrictSinceMs = strictFromCreation
 	}
@@ -461,7 +461,7 @@ func createPartitions(img *Image, env *Env, req NewPartitions, maybeDone bool, d
 		p.Reassigned = req.Assignment != nil
 		d.Plan.Stage = append(d.Plan.Stage, putPart(t.ID, n, p, img.partRevision(t.ID, n)))
 	}
-	d.Plan.Commit = []Change{putTopic(t, req.Count, t.Configs, t.Revision)}
+	d.Plan.Commit = []Change{putTopic(t.grown(env.Now), req.Count, t.Configs, t.Revision)}
 	r.Partitions = req.Count
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/console/curves"
+	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/backoff"
 )
 
@@ -86,18 +87,36 @@ func (n *Node) addLagSample(sample map[curves.Key]int64) (offsets int) {
 			read[lag.EndOf(at.Topic, at.Partition)] = true
 			offsets++
 		}
-	}
-	ends := n.lagMeter().Measure(ctx, slices.Collect(maps.Keys(read)))
-	n.groupLog.Sample(groups, ends)
-	for _, g := range groups {
-		for at := range lag.Positions(g.Committed) {
-			key := curves.Key{Measure: curves.Lag, Topic: at.Topic, Group: g.Group}
-			if of, ok := ends[lag.EndOf(at.Topic, at.Partition)]; !ok {
-				sample[key] = curves.Unknown
-			} else if of.End > at.Offset && sample[key] != curves.Unknown {
-				sample[key] += of.End - at.Offset
-			}
+		for topic, partition := range g.Uncommitted {
+			read[lag.EndOf(topic, partition)] = true
+			offsets++
 		}
 	}
+	bounds := lag.Bounds(n.lagMeter().Measure(ctx, slices.Collect(maps.Keys(read))))
+	n.lastBounds.Store(&bounds)
+	n.groupLog.Sample(groups, bounds)
+	for _, g := range groups {
+		addLag(sample, g, bounds)
+	}
+	if incomplete := slices.DeleteFunc(groups, func(g group.Progress) bool { return len(g.Incomplete) == 0 }); len(incomplete) > 0 {
+		n.beginSampled(incomplete, bounds)
+	}
 	return offsets
+}
+
+func addLag(sample map[curves.Key]int64, g group.Progress, bounds lag.Bounds) {
+	add := func(at lag.Position) {
+		key := curves.Key{Measure: curves.Lag, Topic: at.Topic, Group: g.Group}
+		if of, ok := bounds[lag.EndOf(at.Topic, at.Partition)]; !ok {
+			sample[key] = curves.Unknown
+		} else if of.End > at.Offset && sample[key] != curves.Unknown {
+			sample[key] += of.End - at.Offset
+		}
+	}
+	for at := range lag.Positions(g.Committed) {
+		add(at)
+	}
+	for topic, partition := range g.Unattended {
+		add(bounds.StartOf(topic, partition))
+	}
 }

@@ -113,5 +113,5 @@ func (n *Node) WarnOfMissingUsers(v *config.Values, l *secure.Listener, log io.W
 
 // Witnesses returns the group shards that would hear of a topic's deletion at a revision.
 func (n *Node) Witnesses(revision int64, asleep bool) []int32 {
-	return slices.Collect(maps.Keys(witnesses[*group.Shard]{n.groups, metadata.OffsetsTopic, deletion{revision, asleep, n.controller.Image}}.Partitions()))
+	return slices.Collect(maps.Keys(witnesses[*group.Shard]{n.groups, metadata.OffsetsTopic, topicChange{revision, asleep, n.controller.Image}}.Partitions()))
 }

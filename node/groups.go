@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
@@ -85,6 +86,13 @@ func (n *Node) newGroups(v *config.Values, now func() time.Time) (*runtime.Runti
 	cfg.Count = func(e group.Event) { n.groupEvents[e].Add(1) }
 	cfg.Gate = n.census
 	cfg.ReportChanges = true
+	n.lastBounds.Store(new(lag.Bounds))
+	cfg.LastBounds = func(t *metadata.Topic, partition int32) (start, end int64, known bool) {
+		return n.lastBounds.Load().Of(t, partition)
+	}
+	if !v.IsSet("offsets.retention.minutes") {
+		cfg.KeepsResumable = func(id string) bool { return n.census.Report().Watches(id, 0) } // the other groups are not sampled
+	}
 	cfg.MaxRecordBytes = func() int {
 		var own map[string]string
 		if t := n.image().Topic(metadata.OffsetsTopic); t != nil {
@@ -143,8 +151,7 @@ func (n *Node) forgetDeleted(delta *metadata.Delta, img *metadata.Image) {
 	if _, ok := gone[metadata.ShareStateTopic]; ok {
 		n.shares.Leader.ForgetStates()
 	}
-	// The image before counts, too: one delta may hold the deletion and the switch.
-	at := deletion{revision: img.Revision, image: n.controller.Image, standby: img.Link().HoldsLogs() || n.controller.Image().Link().HoldsLogs()}
+	at := n.topicChangeIn(img)
 	groups := witnesses[*group.Shard]{n.groups, metadata.OffsetsTopic, at}
 	// Beside the metadata, whose goroutine must not wait for a shard.
 	n.background.Go(func() { n.forgetShared(gone, at) })
@@ -158,8 +165,36 @@ func (n *Node) forgetDeleted(delta *metadata.Delta, img *metadata.Image) {
 	})
 }
 
-// deletion is the moment at which topics went.
-type deletion struct {
+// beginGrown gives the groups offsets in added partitions.
+func (n *Node) beginGrown(delta *metadata.Delta, img *metadata.Image) {
+	grown := delta.Grown()
+	if len(grown) == 0 {
+		return
+	}
+	groups := witnesses[*group.Shard]{n.groups, metadata.OffsetsTopic, n.topicChangeIn(img)}
+	n.background.Go(func() {
+		tellShards(n.ctx, groups, group.BeginGrown(grown), func(p int32, err error) {
+			n.log.Debug().Err(err).Int32("partition", p).Msg("cannot store the offsets of added partitions yet")
+		})
+	})
+}
+
+// beginSampled does not wait for the shards. The next sample makes up for a shard that fails.
+func (n *Node) beginSampled(groups []group.Progress, bounds lag.Bounds) {
+	n.background.Go(func() {
+		ctx, cancel := context.WithTimeout(n.ctx, tellTimeout)
+		defer cancel()
+		runtime.Offer(ctx, n.groups, group.BeginSampled(groups, bounds.Of))
+	})
+}
+
+// topicChangeIn is called before an image is published. The image before counts, too: one delta may hold the change and the switch.
+func (n *Node) topicChangeIn(img *metadata.Image) topicChange {
+	return topicChange{revision: img.Revision, image: n.controller.Image, standby: img.Link().HoldsLogs() || n.controller.Image().Link().HoldsLogs()}
+}
+
+// topicChange is the moment at which topics went or grew.
+type topicChange struct {
 	revision int64
 	// standby says that the coordinators' logs were copies of a source's logs.
 	standby bool
@@ -167,12 +202,12 @@ type deletion struct {
 	image func() *metadata.Image
 }
 
-// witnesses are the shards of a coordinator that were at work when topics went. All others have what
+// witnesses are the shards of a coordinator that were at work when topics changed. All others have what
 // a source knows, where a topic of the same name or even the same id may live on.
 type witnesses[S runtime.Shard] struct {
 	runtime.Caller[S]
 	topic string
-	deletion
+	topicChange
 }
 
 func (w witnesses[S]) Partitions() map[int32]bool {

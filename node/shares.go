@@ -163,7 +163,7 @@ func (n *Node) pruneShares(partition, epoch int32, before int64) {
 }
 
 // forgetShared drops what share groups have done with topics that were deleted.
-func (n *Node) forgetShared(gone map[string]metadata.ID, at deletion) {
+func (n *Node) forgetShared(gone map[string]metadata.ID, at topicChange) {
 	ids, set := make([]metadata.ID, 0, len(gone)), make(map[metadata.ID]bool, len(gone))
 	for _, id := range gone {
 		ids, set[id] = append(ids, id), true

@@ -22,6 +22,8 @@ type Group struct {
 	Epoch, Target *int32
 	// Subscribed has the topics to which the members subscribe by name, in order.
 	Subscribed []string
+	// Subscribes says that the members, present or past, are consumers that get their partitions from the group.
+	Subscribes bool
 	// Unreadable says that a member of a classic group has an assignment that is no consumer's.
 	Unreadable error
 }
@@ -49,6 +51,15 @@ func (g *Group) Partitions() (all []protocol.TopicPartition) {
 // OfConsumers says whether a classic group with this protocol reads topics.
 func OfConsumers(protocol string) bool { return protocol == "" || protocol == "consumer" }
 
+// WholeTopics returns the topics in which the group's lag also counts the partitions without an offset. If no member says what the
+// group reads, these are the topics in which it has offsets.
+func (g *Group) WholeTopics(withOffsets []string) []string {
+	if !g.Subscribes || len(g.Subscribed) > 0 || len(g.Partitions()) > 0 {
+		return g.Subscribed
+	}
+	return slices.Compact(slices.Sorted(slices.Values(withOffsets)))
+}
+
 func (g *Group) subscribe(topics []string) {
 	g.Subscribed = append(g.Subscribed, topics...)
 	slices.Sort(g.Subscribed)
@@ -68,7 +79,7 @@ func partitionsOf[T any](topics []T, read func(T) (string, []int32)) (all []prot
 }
 
 func ofClassicGroup(d *kmsg.DescribeGroupsResponseGroup) *Group {
-	g := &Group{ID: d.Group, State: d.State, Assignor: d.Protocol, Protocol: d.ProtocolType}
+	g := &Group{ID: d.Group, State: d.State, Assignor: d.Protocol, Protocol: d.ProtocolType, Subscribes: d.ProtocolType == "consumer"}
 	for _, m := range d.Members {
 		one := Member{ID: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost}
 		if OfConsumers(g.Protocol) {
@@ -93,7 +104,7 @@ func (g *Group) readConsumer(m *kmsg.DescribeGroupsResponseGroupMember) []protoc
 }
 
 func ofConsumerGroup(d *kmsg.ConsumerGroupDescribeResponseGroup) *Group {
-	g := &Group{ID: d.Group, State: d.State, Assignor: d.AssignorName, Epoch: &d.Epoch, Target: &d.AssignmentEpoch}
+	g := &Group{ID: d.Group, State: d.State, Assignor: d.AssignorName, Epoch: &d.Epoch, Target: &d.AssignmentEpoch, Subscribes: true}
 	read := func(t kmsg.AssignmentTopicPartition) (string, []int32) { return t.Topic, t.Partitions }
 	for _, m := range d.Members {
 		one := Member{
@@ -126,7 +137,7 @@ func OfShareGroup(d *ShareGroup) *Group {
 
 // OfStreamsGroup converts the description of a Streams group.
 func OfStreamsGroup(d *StreamsGroup) *Group {
-	g := &Group{ID: d.Group, State: d.State, Assignor: orEmpty(d.AssignorName), Epoch: &d.Epoch, Target: &d.AssignmentEpoch}
+	g := &Group{ID: d.Group, State: d.State, Assignor: orEmpty(d.AssignorName), Epoch: &d.Epoch, Target: &d.AssignmentEpoch, Subscribes: true}
 	for _, m := range d.Members {
 		g.Members = append(g.Members, Member{
 			ID: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Rack: orEmpty(m.RackID), Epoch: &m.MemberEpoch,

@@ -44,6 +44,8 @@ type Unread struct {
 	End int64 `json:"end"`
 	// Start is the log start offset. It is set only for EndOf.
 	Start int64 `json:"start,omitempty"`
+	// TopicID is set only for EndOf, and not by a leader of release 0.8. COMPAT(0.8)
+	TopicID string `json:"topicId,omitempty"`
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
 	// negative if the time is not known.
 	Timestamp *int64 `json:"at,omitempty"`
@@ -58,6 +60,20 @@ func (u Unread) Age(now time.Time) (age time.Duration, ok bool) {
 		return 0, true
 	}
 	return max(0, now.Sub(time.UnixMilli(*u.Timestamp))), *u.Timestamp >= 0
+}
+
+// Bounds are the results for positions from EndOf.
+type Bounds map[Position]Unread
+
+// Of returns the log start offset and the high watermark of a partition. Those of a deleted topic with the same name are not known.
+func (b Bounds) Of(t *metadata.Topic, partition int32) (start, end int64, known bool) {
+	log, found := b[EndOf(t.Name, partition)]
+	return log.Start, log.End, found && log.TopicID == metadata.FormatID(t.ID)
+}
+
+// StartOf is the position of a group without an offset. Its offset is 0 if the partition's leader has not responded.
+func (b Bounds) StartOf(topic string, partition int32) Position {
+	return Position{topic, partition, b[EndOf(topic, partition)].Start}
 }
 
 // Meter looks up positions in the whole cluster.

@@ -47,3 +47,20 @@ func TestADeadlineReturnsWhatWasFound(t *testing.T) {
 		})
 	}
 }
+
+func TestBoundsAreNotThoseOfAnotherTopicWithTheSameName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := tiertest.New(t, tiertest.Options{Partitions: 1})
+		b.Partition(0).Fill(3, 1)
+		meter := Meter{NodeID: 1, Image: b.Image, Partitions: b.Partitions}
+		bounds := Bounds(meter.Measure(t.Context(), []Position{EndOf(tiertest.Topic, 0)}))
+		topic := *b.Image().Topic(tiertest.Topic)
+		if start, end, known := bounds.Of(&topic, 0); !known || start != 0 || end == 0 {
+			t.Errorf("the log is from %d to %d, known: %v", start, end, known)
+		}
+		topic.ID[0]++
+		if _, _, known := bounds.Of(&topic, 0); known {
+			t.Error("the bounds are known for a successor of the topic")
+		}
+	})
+}

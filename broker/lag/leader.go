@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -93,7 +94,7 @@ func (r *timeReader) unreadWithCold(p *replication.Partition, offset int64) (*Un
 		return nil, nil //nolint:nilerr // a replica that does not lead has no lag to report
 	}
 	if offset == math.MaxInt64 {
-		return &Unread{Start: state.LogStart, End: state.HighWatermark}, nil
+		return &Unread{Start: state.LogStart, End: state.HighWatermark, TopicID: metadata.FormatID(metadata.ID(p.TopicID()))}, nil
 	}
 	offset = max(offset, state.LogStart)
 	if offset >= state.LocalStart {

@@ -63,28 +63,32 @@ func (g *classicGroup) subscribed() (func(topic string) bool, error) {
 }
 
 // subscriptions are the topics that the members' metadata names, nil if one
-// cannot be read or the choice of protocol is not made. All versions begin as
-// version 0 does, which has the topics; what follows is not looked at, because
-// there are clients that claim a later version and leave it out.
+// cannot be read or the choice of protocol is not made.
 func (g *classicGroup) subscriptions() map[string]bool {
 	if !g.hasProtocol {
 		return nil
 	}
 	topics := make(map[string]bool)
 	for _, m := range g.members {
-		b := m.metadata(g.protocol)
-		if len(b) < 2 {
+		own, readable := subscribedTopics(m.metadata(g.protocol))
+		if !readable {
 			return nil
 		}
-		sub := kmsg.NewConsumerMemberMetadata()
-		if err := sub.ReadFrom(append([]byte{0, 0}, b[2:]...)); err != nil {
-			return nil
-		}
-		for _, t := range sub.Topics {
+		for _, t := range own {
 			topics[t] = true
 		}
 	}
 	return topics
+}
+
+// subscribedTopics reads a consumer's metadata. All versions begin as version 0 does, which has the topics; what follows is not
+// looked at, because there are clients that claim a later version and leave it out.
+func subscribedTopics(metadata []byte) (_ []string, readable bool) {
+	sub := kmsg.NewConsumerMemberMetadata()
+	if len(metadata) < 2 || sub.ReadFrom(append([]byte{0, 0}, metadata[2:]...)) != nil {
+		return nil, false
+	}
+	return sub.Topics, true
 }
 
 // expiry keeps offsets as long as the group has members that may want them, and for the

@@ -17,6 +17,11 @@ type Config struct {
 	OffsetsRetention      time.Duration // offsets.retention.minutes
 	OffsetsCheckInterval  time.Duration // offsets.retention.check.interval.ms
 
+	// KeepsResumable says that a group's offsets may outlive OffsetsRetention while they are not below the log starts of LastBounds.
+	// It is nil where an operator chose the retention.
+	KeepsResumable func(group string) bool
+	LastBounds     LogBounds
+
 	// DisconnectTimeout returns the disconnect.timeout.ms of a group with these settings. If it is nil, groups ignore connections.
 	DisconnectTimeout func(own map[string]string) time.Duration
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // Connection is a client's connection to this broker. The shards only read its fields.
@@ -51,6 +52,13 @@ type presence struct {
 	joined moment
 	// closed is set while the member is disconnected, and returned is when a disconnection last ended.
 	closed, returned moment
+	// firstRevision is that of the metadata when this coordinator first knew of the member, and 0 before.
+	firstRevision int64
+}
+
+// precedes says that the member was in its group before a topic was created.
+func (p *presence) precedes(t *metadata.Topic) bool {
+	return p.firstRevision != 0 && p.firstRevision < t.Created
 }
 
 func (p *presence) isConnected() bool    { return len(p.conns) > 0 }
@@ -68,6 +76,9 @@ func (s *Shard) hear(st *step, group, memberID string) {
 	m, found := s.groups[group].watchedMember(memberID)
 	if !found {
 		return
+	}
+	if m.firstRevision == 0 {
+		m.firstRevision = s.image().Revision
 	}
 	conn := st.sender.Conn
 	isWatched := conn != nil && conn.Watched

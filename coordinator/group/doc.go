@@ -15,6 +15,11 @@
 // migrate.go. Share groups are in the files that begin with share_, and Streams groups in those
 // that begin with streams_; coordinator/group/streams makes the decisions on topologies and tasks.
 //
+// # Offsets
+//
+// offsets.go commits and fetches them. offsets_begin.go supplies the first offset of a partition where auto.offset.reset would skip
+// records, and offsets_expiry.go decides when offsets go.
+//
 // # What is in the log
 //
 // The log uses Kafka's own record formats, so that tools which read the topic continue to work. The

@@ -41,6 +41,21 @@ func (t *offsetTable) findTopic(name string) (int, bool) {
 	return slices.BinarySearchFunc(t.topics, name, func(o *topicOffsets, name string) int { return cmp.Compare(o.name, name) })
 }
 
+// ofTopic is nil if the table has no offset in the topic.
+func (t *offsetTable) ofTopic(name string) *topicOffsets {
+	if i, found := t.findTopic(name); found {
+		return t.topics[i]
+	}
+	return nil
+}
+
+func (t *topicOffsets) size() int {
+	if t == nil {
+		return 0
+	}
+	return len(t.slots)
+}
+
 func (t *offsetTable) get(tp topicPartition) (offset, bool) {
 	i, found := t.findTopic(tp.Topic)
 	if !found {

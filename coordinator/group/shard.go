@@ -189,6 +189,9 @@ func (s *Shard) Loaded(now time.Time) runtime.Result {
 	st := &step{now: now}
 	for _, g := range s.groups {
 		g.loaded(s, st)
+		for m := range g.watchedMembers() {
+			m.firstRevision = s.image().Revision
+		}
 	}
 	st.setTimer(timerKey(timerOffsets, "", ""), s.cfg.OffsetsCheckInterval)
 	return st.Result

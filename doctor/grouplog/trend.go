@@ -131,6 +131,10 @@ func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]la
 		next.Waiting[at] = wait
 		total += max(0, log.End-at.Offset)
 	}
+	for topic, partition := range g.Unattended {
+		log := bounds[lag.EndOf(topic, partition)]
+		total += log.End - log.Start
+	}
 	if next.offsetSum < t.offsetSum && next.offsetCount == t.offsetCount { // the sum also falls when offsets are deleted
 		next.Rewound = now
 	}

@@ -168,7 +168,7 @@ func TestPartitionsThatNoMemberReads(t *testing.T) {
 		pass(6 * time.Minute)
 		c.finds("^warning group-unassigned")
 		for _, page := range []string{"/ui/", "/ui/groups", "/ui/group?id=billing", "/ui/topics/orders/groups"} {
-			c.Node(1).AwaitPage(page, `warn">Unassigned partitions`, `at most</small> 7<`)
+			c.Node(1).AwaitPage(page, `warn">Unassigned partitions`, `class="n">7<`)
 		}
 		c.Node(1).AwaitPage("/ui/group?id=billing", "Restart one consumer")
 	})

@@ -21,22 +21,41 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 	groups := c.s.Groups(ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() { c.askOthers(ctx, img, groups, ends) })
-	unread := c.s.Lag.Measure(ctx, positions(groups))
+	all := groupSet{held: groups, bounds: lag.Bounds{}}
+	c.addBounds(ctx, groups, all.bounds)
+	all.unread = c.s.Lag.Measure(ctx, all.positions(groups))
 	asking.Wait()
 
-	all := groupSet{held: groups, unread: unread}
 	if c.s.OtherGroups != nil {
 		all.others = c.s.OtherGroups(groups)
 		left := timeBudget(scrapeTimeout)
 		for some := range all.others {
-			left.spend(func(ctx context.Context) { c.askOthers(ctx, img, some, ends) })
+			left.spend(func(ctx context.Context) {
+				c.askOthers(ctx, img, some, ends)
+				c.addBounds(ctx, some, all.bounds)
+			})
 		}
 		all.measure = func(some []group.Progress) (found map[lag.Position]lag.Unread) {
-			left.spend(func(ctx context.Context) { found = c.s.Lag.Measure(ctx, positions(some)) })
+			left.spend(func(ctx context.Context) { found = c.s.Lag.Measure(ctx, all.positions(some)) })
 			return found
 		}
 	}
 	groupSeries(out, all, ends, c.s.Now())
+}
+
+// addBounds looks up the partitions in which stopped groups have no offset.
+func (c *Collector) addBounds(ctx context.Context, groups []group.Progress, bounds lag.Bounds) {
+	missing := map[lag.Position]bool{}
+	for _, g := range groups {
+		for topic, p := range g.Unattended {
+			if _, known := bounds[lag.EndOf(topic, p)]; !known {
+				missing[lag.EndOf(topic, p)] = true
+			}
+		}
+	}
+	if len(missing) > 0 {
+		maps.Copy(bounds, c.s.Lag.Measure(ctx, slices.Collect(maps.Keys(missing))))
+	}
 }
 
 // timeBudget bounds the sum of several waits, between which the page is written.
@@ -58,6 +77,8 @@ type groupSet struct {
 	held []group.Progress
 	// unread belongs to the held groups.
 	unread map[lag.Position]lag.Unread
+	// bounds are those of the partitions in which a stopped group has no offset.
+	bounds lag.Bounds
 	// others are read again for each name, and measure looks up their positions.
 	others  iter.Seq[[]group.Progress]
 	measure func([]group.Progress) map[lag.Position]lag.Unread
@@ -77,14 +98,38 @@ func (s groupSet) eachOther(do func([]group.Progress)) {
 }
 
 // positions are the distinct offsets at which groups are.
-func positions(groups []group.Progress) []lag.Position {
+func (s groupSet) positions(groups []group.Progress) []lag.Position {
 	distinct := map[lag.Position]bool{}
 	for _, g := range groups {
 		for at := range lag.Positions(g.Committed) {
 			distinct[at] = true
 		}
+		for topic, p := range g.Unattended {
+			distinct[s.bounds.StartOf(topic, p)] = true
+		}
 	}
 	return slices.Collect(maps.Keys(distinct))
+}
+
+// figure is a number for each partition of a group, if it is known.
+type figure struct {
+	committed func(lag.Position) (float64, bool)
+	// unattended is for a partition in which a stopped group has no offset. It may be nil.
+	unattended func(topic string, partition int32) (float64, bool)
+}
+
+func (f figure) each(g group.Progress, topic string, do func(partition int32, value float64, known bool)) {
+	for p, offset := range g.Committed[topic] {
+		value, known := f.committed(lag.Position{Topic: topic, Partition: p, Offset: offset})
+		do(p, value, known)
+	}
+	if f.unattended == nil {
+		return
+	}
+	for p := range g.UnattendedIn(topic) {
+		value, known := f.unattended(topic, p)
+		do(p, value, known)
+	}
 }
 
 // groupSeries walks the groups once for each name. There are three series for each committed offset,
@@ -98,37 +143,40 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 		}
 	})
 	values := make([]string, len(labels))
-	eachOffset := func(groups []group.Progress, name, help string, of func(lag.Position) (float64, bool)) {
+	eachOffset := func(groups []group.Progress, name, help string, of figure) {
 		for _, g := range groups {
-			for topic, committed := range g.Committed {
-				for p, offset := range committed {
-					if value, known := of(lag.Position{Topic: topic, Partition: p, Offset: offset}); known {
+			for topic := range g.Committed {
+				of.each(g, topic, func(p int32, value float64, known bool) {
+					if known {
 						values[0], values[1], values[2] = g.Group, topic, itoa(p)
 						out.gauge(name, help, value, labels, values...)
 					}
-				}
+				})
 			}
 		}
 	}
 	// eachTopic leaves out a sum of which a part is not known.
-	eachTopic := func(groups []group.Progress, name, help string, of func(lag.Position) (float64, bool)) {
+	eachTopic := func(groups []group.Progress, name, help string, of figure) {
 		for _, g := range groups {
-			for topic, committed := range g.Committed {
+			for topic := range g.Committed {
 				sum, whole := 0.0, true
-				for p, offset := range committed {
-					value, known := of(lag.Position{Topic: topic, Partition: p, Offset: offset})
-					sum, whole = sum+value, whole && known
-				}
+				of.each(g, topic, func(_ int32, value float64, known bool) { sum, whole = sum+value, whole && known })
 				if whole {
 					out.gauge(name, help, sum, labels[:2], g.Group, topic)
 				}
 			}
 		}
 	}
-	offset := func(at lag.Position) (float64, bool) { return float64(at.Offset), true }
-	behind := func(at lag.Position) (float64, bool) {
-		end, known := ends[at.Topic][at.Partition]
-		return float64(max(end-at.Offset, 0)), known // The watermark may have been read before the group went on.
+	offset := figure{committed: func(at lag.Position) (float64, bool) { return float64(at.Offset), true }}
+	behind := figure{
+		committed: func(at lag.Position) (float64, bool) {
+			end, known := ends[at.Topic][at.Partition]
+			return float64(max(end-at.Offset, 0)), known // The watermark may have been read before the group went on.
+		},
+		unattended: func(topic string, p int32) (float64, bool) {
+			log, known := all.bounds[lag.EndOf(topic, p)]
+			return float64(log.End - log.Start), known
+		},
 	}
 	all.each(func(groups []group.Progress) {
 		eachOffset(groups, "kafka_consumergroup_current_offset", "Offset that the group committed.", offset)
@@ -144,11 +192,13 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 	})
 	ages := func(groups []group.Progress, unread map[lag.Position]lag.Unread) {
 		const help = "Age of the first record that the group has not read, 0 if it has read all."
-		eachOffset(groups, "gregor_group_lag_seconds", help, func(at lag.Position) (float64, bool) {
+		ageAt := func(at lag.Position) (float64, bool) {
 			first, responded := unread[at]
 			age, ok := first.Age(now)
 			return age.Seconds(), ok && responded
-		})
+		}
+		ageAtStart := func(topic string, p int32) (float64, bool) { return ageAt(all.bounds.StartOf(topic, p)) }
+		eachOffset(groups, "gregor_group_lag_seconds", help, figure{ageAt, ageAtStart})
 	}
 	ages(all.held, all.unread)
 	all.eachOther(func(groups []group.Progress) { ages(groups, all.measure(groups)) })

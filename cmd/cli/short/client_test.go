@@ -1,6 +1,7 @@
 package short_test
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/brokertest"
@@ -117,4 +119,26 @@ func TestLagOfPartitionsThatNoMemberReads(t *testing.T) {
 	wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
 	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
 	wantPrinted(t, addr, "group list -o json", `"lag": ?4,\s*"atMost": ?true`)
+}
+
+func TestLagOfAStoppedGroupCountsPartitionsWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	addr := brokertest.Start(t).Addr()
+	wantPrinted(t, addr, "topic create orders -p 2", "orders")
+	wantPrinted(t, addr, "produce orders -p 0 a", "1 record")
+	wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
+	member, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	first := &kgo.Record{Topic: "orders", LeaderEpoch: -1}
+	if err := errors.Join(member.PollFetches(t.Context()).Err(), member.CommitRecords(t.Context(), first), member.LeaveGroupContext(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if err := kadm.NewClient(member).CommitAllOffsets(t.Context(), "assigns", kadm.OffsetsFromRecords(*first)); err != nil {
+		t.Fatal(err)
+	}
+	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
+	wantPrinted(t, addr, "group list", `assigns +Empty +0 +0\nbilling +Empty +0 +3\n`)
 }

@@ -72,8 +72,12 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.
 		}
 	}
 	all := slices.AppendSeq(slices.Collect(maps.Keys(committed)), maps.Keys(owners))
-	if len(g.Subscribed) > 0 { // also the partitions that no member reads
-		subscribed, err := admin.Topics(ctx, g.Subscribed...)
+	var withOffsets []string
+	for p := range committed {
+		withOffsets = append(withOffsets, p.Topic)
+	}
+	if topics := g.WholeTopics(withOffsets); len(topics) > 0 { // also the partitions that no member reads
+		subscribed, err := admin.Topics(ctx, topics...)
 		if _, denied := errors.AsType[*kadm.AuthError](err); err != nil && !denied {
 			return nil, err
 		}

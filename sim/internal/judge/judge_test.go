@@ -144,6 +144,8 @@ func TestVerdictsOnOffsets(t *testing.T) {
 	wantVerdict(t, "a refused one", r.Fetched(30, refused, now, never), "P24")
 	wantVerdict(t, "another number", r.Fetched(21, newer, now, never), "P24")
 	wantVerdict(t, "lost", r.Fetched(-1, "", now, never), "P24")
+	wantVerdict(t, "replaced by a first offset", r.Fetched(0, "", now, never), "P24")
+	wantVerdict(t, "a first offset", new(Register).Fetched(0, "", now, never), "")
 }
 
 func TestVerdictsOnDeletedOffsets(t *testing.T) {

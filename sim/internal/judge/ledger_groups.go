@@ -99,13 +99,13 @@ func (l *Ledger) endOffsets(of openKey, commit bool) {
 }
 
 // FetchOffset is called before an OffsetFetch request is sent. It returns the judge for the response of a coordinator that has
-// no successor: the offset must have been the committed one at some time since.
+// no successor: the offset must have been the committed one at some time since. Without one, the coordinator may respond with 0.
 func (l *Ledger) FetchOffset(group string, p protocol.TopicPartition) func(offset int64) error {
 	key := records.OffsetCommitKey{Group: group, Topic: p.Topic, Partition: p.Partition}
 	before := len(l.offsets[key])
 	return func(offset int64) error {
 		for _, o := range append([]storedOffset{{}}, l.offsets[key]...)[before:] {
-			if o.OffsetCommitValue == nil && offset < 0 || o.OffsetCommitValue != nil && o.Offset == offset {
+			if o.OffsetCommitValue == nil && offset <= 0 || o.OffsetCommitValue != nil && o.Offset == offset {
 				return nil
 			}
 		}

@@ -31,9 +31,12 @@ func (r *Register) Send(c *Commit) string {
 }
 
 // Fetched checks an OffsetFetch response. The response must reflect all commits that were acknowledged before asOf. Commits
-// that were sent before mayExpire may be gone.
+// that were sent before mayExpire may be gone. An offset without metadata is one that the coordinator has supplied in place of none.
 func (r *Register) Fetched(offset int64, metadata string, asOf, mayExpire time.Time) error {
 	since := mayExpire
+	if metadata == "" {
+		offset = Deleted
+	}
 	if offset < 0 {
 		for _, c := range r.commits {
 			if c.Offset != Deleted || c.Refused {
@@ -62,6 +65,21 @@ func (r *Register) Fetched(offset int64, metadata string, asOf, mayExpire time.T
 		}
 	}
 	return nil
+}
+
+// RestsSince says that a commit was acknowledged before a time, and that no attempt can have replaced it afterwards.
+func (r *Register) RestsSince(t time.Time) bool {
+	isOlder := func(c *Commit) bool { return !c.Acked.IsZero() && c.Acked.Before(t) }
+	mayBeNewer := func(c *Commit) bool { return !c.Refused && !isOlder(c) }
+	return slices.ContainsFunc(r.commits, isOlder) && !slices.ContainsFunc(r.commits, mayBeNewer)
+}
+
+// MayBeDeletedAfter says that a deletion may have taken effect after a time.
+func (r *Register) MayBeDeletedAfter(t time.Time) bool {
+	return slices.ContainsFunc(r.commits, func(c *Commit) bool {
+		done := cmp.Or(c.Acked, c.over)
+		return c.Offset == Deleted && !c.Refused && (done.IsZero() || done.After(t))
+	})
 }
 
 // Settle notes that no request is under way any more.

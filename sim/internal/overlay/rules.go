@@ -21,6 +21,10 @@ var Rules = []Fault{
 		{"coordinator/txn/transaction.go", "return now.Sub(tx.began) >", "return (!PLANTED || now.Sub(tx.began) > 2*time.Minute) && now.Sub(tx.began) >"},
 	}},
 
+	{"added-partitions-have-no-offset", "P25", "^P25 passed over", "./coordinator/group TestAMissedGrowthIsMadeUpFor", []edit{
+		after("coordinator/group", "func (s *Shard) readingOf(id string, t *metadata.Topic) (_ reading, found bool) {", "return reading{}, false"),
+	}},
+
 	{"unlike-broker-gets-replicas", "docs/balancing.md", "^balancer: .*other topic defaults", "./metadata/balance TestWhoIsLikeAPartitionsBrokers", []edit{
 		after("metadata/balance", "func (l *Likeness) Suits(broker int32, replicas []int32) bool {", "return true"),
 	}},

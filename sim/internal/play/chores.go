@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -135,7 +134,10 @@ func (c *client) addPartitions() error {
 	for _, t := range c.cluster().image().Topics() {
 		count := int32(len(t.Partitions) + 1)
 		if t.ID == chosen.id && count <= mostPartitions {
-			chosen.widenings[count] = cmp.Or(chosen.widenings[count], time.Now())
+			if chosen.widenings[count].IsZero() {
+				chosen.widenings[count] = time.Now()
+				c.s.noteWidening(chosen, count-1)
+			}
 		} else if !all || !t.Internal {
 			continue
 		}

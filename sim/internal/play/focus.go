@@ -59,7 +59,7 @@ var (
 		name:        "groups",
 		topics:      [][]topicKind{{plain}},
 		transactors: []int{0, 0, 1}, consumers: []int{0}, groups: []int{5, 6}, shareGroups: []int{0},
-		chores:     []string{"redeploy-group", "redeploy-group", "redeploy-group", "reset-group", "move-leaders"},
+		chores:     []string{"redeploy-group", "redeploy-group", "redeploy-group", "reset-group", "move-leaders", "add-partitions"},
 		thresholds: []string{"offsets.topic.segment.bytes", "offsets.load.buffer.size", "group.disconnect.timeout.ms"},
 		calm:       2 * time.Minute, disasters: 15, uncleanElections: 30,
 	}

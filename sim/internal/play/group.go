@@ -50,6 +50,10 @@ type group struct {
 	grants map[int32]grant
 	// alive is when a member last was in the group for sure. Commits that were sent before mayExpire may have expired.
 	alive, mayExpire time.Time
+	// committedAt is when a member sent the last commit that was acknowledged.
+	committedAt time.Time
+	// entitled has the partitions that were added after a member had committed.
+	entitled map[int32]entitlement
 }
 
 // grant is the assignment of a partition to a member, which happened between asked and told.
@@ -109,7 +113,7 @@ func (s *simulation) startGroup(name string) {
 }
 
 func (s *simulation) newGroup(name string, t *topic) *group {
-	g := &group{s: s, name: name, topic: t, grants: map[int32]grant{}, offsets: map[int32]*judge.Register{}}
+	g := &group{s: s, name: name, topic: t, grants: map[int32]grant{}, offsets: map[int32]*judge.Register{}, entitled: map[int32]entitlement{}}
 	g.protocols = []groupProtocol{
 		classicProtocol{},
 		classicProtocol{},
@@ -360,6 +364,7 @@ func (m *member) commitAll() error {
 			if err != nil {
 				return err
 			}
+			m.judgeFirstOffset(p, offset)
 			m.committed[index] = offset
 		}
 		if m.committed[index] < p.End() || m.group.register(p).Last() < p.End() {
@@ -390,7 +395,7 @@ func (m *member) commit(p *partition) error {
 		return err
 	}
 	judgeSuccess()
-	m.mayHaveExpired = false
+	m.mayHaveExpired, g.committedAt = false, commit.Sent
 	commit.Acked, m.committed[p.index] = time.Now(), commit.Offset
 	return nil
 }
@@ -446,6 +451,9 @@ func (g *group) committedOffset(c *client, p *partition) (int64, error) {
 		return 0, err
 	}
 	g.noteAbsence()
+	if got.Offset > 0 && noteOf(got.Metadata) == "" && p.topic.kind == plain && !g.s.restored {
+		g.s.failf("P25 passed over: the coordinator lets %s begin at offset %d of %v, which has all its records", g.name, got.Offset, p)
+	}
 	verdict := func(asOf, mayExpire time.Time) error {
 		return g.register(p).Fetched(got.Offset, noteOf(got.Metadata), asOf, mayExpire)
 	}

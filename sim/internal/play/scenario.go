@@ -70,13 +70,15 @@ type scenario struct {
 	Link *linkPlan
 }
 
+const defaultOffsetsRetention = 168 * time.Hour
+
 func drawScenario(f *focus, follows, withBucket, withZones bool) scenario {
 	sc := scenario{
 		Focus:   f,
 		Brokers: pick(3, 3, 3, 4, 5), Controllers: pick(0, 0, 1, 2), LogDirs: []string{"/a", "/b"}[:pick(1, 2)],
 		MinISR: pick(1, 2, 2), Unclean: oneIn(6), WithoutELR: oneIn(4), OldFeatures: oneIn(6), Stalls: oneIn(2),
 		WriteCaching: oneIn(5), Flush: oneIn(6), RecoveryTimeout: pick(20*time.Second, defaultRecoveryTimeout, defaultRecoveryTimeout, defaultRecoveryTimeout),
-		OffsetsRetention:   pick(time.Minute, 168*time.Hour),
+		OffsetsRetention:   pick(time.Minute, defaultOffsetsRetention),
 		Tiny:               thresholds.Draw(pick(0, 0.1, 0.3, 0.6), f.thresholds...),
 		ControllerSettings: pick(nil, []string{"min.insync.replicas=2", "default.replication.factor=3"}),
 		Latency:            pick(time.Millisecond, 5*time.Millisecond, 20*time.Millisecond),
@@ -227,8 +229,11 @@ func (sc *scenario) properties(m *machine) []string {
 	for _, group := range []string{"group.consumer.", "group.consumer.min.", "group.share.", "group.share.min.", "group.streams.", "group.streams.min."} {
 		lines = append(lines, setting(group+"session.timeout.ms", millis(memberSession)), setting(group+"heartbeat.interval.ms", millis(memberBeat)))
 	}
+	if sc.OffsetsRetention != defaultOffsetsRetention { // any value in the file changes the rule
+		lines = append(lines, setting("offsets.retention.minutes", sc.OffsetsRetention.Minutes()))
+	}
 	return append(lines,
 		setting("min.insync.replicas", minISR), setting("default.replication.factor", replicas),
-		setting("replica.lag.time.max.ms", millis(replicaLag)), setting("offsets.retention.minutes", sc.OffsetsRetention.Minutes()),
+		setting("replica.lag.time.max.ms", millis(replicaLag)),
 	)
 }

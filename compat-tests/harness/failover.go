@@ -7,7 +7,8 @@ import (
 
 // FailoverProbe starts a program whose clients run by themselves and report what they see. The libraries are java, librdkafka,
 // kafkajs, kafka-python-2, kafka-python-3 and aiokafka. Clients have their library's defaults, except for the given settings.
-// The consumers of every library accept the setting auto.offset.reset=earliest. The commands are:
+// The consumers of every library accept auto.offset.reset=earliest and latest. If the TOPIC of consume begins with ^, it is a pattern,
+// except for KafkaJS. The commands are:
 //
 //	produce BOOTSTRAP TOPIC PARTITIONS EVERY_MS KEY=VALUE...  writes "CLIENT PARTITION NUMBER" to each of the partitions ("0,2")
 //	consume BOOTSTRAP TOPIC PARTITIONS GROUP KEY=VALUE...     reads the partitions; Java and librdkafka use no group if GROUP is "-"

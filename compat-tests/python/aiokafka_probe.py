@@ -35,7 +35,9 @@ class Client(probe.Client):
         self.note("stopped")
 
     async def read(self, group: str) -> None:
-        async with AIOKafkaConsumer(self.topic, group_id=group, **self.keywords()) as consumer:
+        consumer = AIOKafkaConsumer(group_id=group, **self.keywords())
+        consumer.subscribe(**self.subscription())
+        async with consumer:
             while True:
                 try:
                     self.apply_pause(consumer)

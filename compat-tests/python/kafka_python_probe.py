@@ -28,7 +28,8 @@ class Client(probe.Client):
         self.note("stopped")
 
     def consume(self, group: str) -> None:
-        consumer = KafkaConsumer(self.topic, group_id=group, **self.keywords())
+        consumer = KafkaConsumer(group_id=group, **self.keywords())
+        consumer.subscribe(**self.subscription())
         while True:
             try:
                 self.apply_pause(consumer)

@@ -55,7 +55,7 @@ class Client:
 
     def keywords(self) -> dict[str, Any]:
         """The settings and the run's login, as kafka-python and aiokafka name them."""
-        keywords: dict[str, Any] = {key.replace(".", "_"): value for key, value in self.settings.items()}
+        keywords: dict[str, Any] = {key.replace(".", "_"): int(value) if key.endswith(".ms") else value for key, value in self.settings.items()}
         keywords["bootstrap_servers"] = self.bootstrap.split(",")
         if login := json.loads(os.environ.get("COMPAT_LOGIN", "null")):
             keywords.update(
@@ -63,6 +63,10 @@ class Client:
                 sasl_mechanism="SCRAM-SHA-512", sasl_plain_username=login["user"], sasl_plain_password=login["password"],
             )
         return keywords
+
+    def subscription(self) -> dict[str, Any]:
+        """The arguments of subscribe() in kafka-python and aiokafka."""
+        return {"pattern": self.topic} if self.topic.startswith("^") else {"topics": [self.topic]}
 
     def apply_pause(self, consumer: Any) -> None:
         """Pauses and resumes a consumer of kafka-python or aiokafka, from the thread that polls."""

@@ -14,6 +14,7 @@ import java.util.logging.Level;
 import java.util.logging.LogManager;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -109,6 +110,7 @@ public class Failover {
             if (!group.equals("-")) settings.put("group.id", group);
             var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
             if (group.equals("-")) consumer.assign(partitions.stream().map(partition -> new TopicPartition(topic, partition)).toList());
+            else if (topic.startsWith("^")) consumer.subscribe(Pattern.compile(topic), this);
             else consumer.subscribe(List.of(topic), this);
             return consumer;
         }

@@ -15,6 +15,7 @@ import (
 var franzDurations = map[string]func(time.Duration) kgo.Opt{
 	"ProduceRequestTimeout":  func(d time.Duration) kgo.Opt { return kgo.ProduceRequestTimeout(d) },
 	"RequestTimeoutOverhead": kgo.RequestTimeoutOverhead,
+	"MetadataMaxAge":         kgo.MetadataMaxAge,
 	"DialTimeout":            kgo.DialTimeout,
 }
 
@@ -41,6 +42,8 @@ func newFranz(ctx context.Context, c *client, options ...kgo.Opt) (*kgo.Client, 
 		case setting == "group.protocol=consumer":
 			options = append(options, kgo.ServerSideBalancer())
 		case setting == fromEarliest:
+		case setting == fromLatest:
+			options = append(options, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 		case err == nil && franzDurations[key] != nil:
 			options = append(options, franzDurations[key](d))
 		default:
@@ -75,6 +78,9 @@ func shareFranz(ctx context.Context, c *client) error {
 }
 
 func pollFranz(ctx context.Context, c *client, options ...kgo.Opt) error {
+	if strings.HasPrefix(c.topic, "^") {
+		options = append(options, kgo.ConsumeRegex())
+	}
 	cl, err := newFranz(ctx, c, append(options, kgo.ConsumeTopics(c.topic))...)
 	if err != nil {
 		return err

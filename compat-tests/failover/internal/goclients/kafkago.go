@@ -3,6 +3,7 @@ package goclients
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/segmentio/kafka-go"
@@ -63,8 +64,12 @@ func consumeKafkaGo(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
+	start := kafka.FirstOffset
+	if slices.Contains(c.settings, fromLatest) {
+		start = kafka.LastOffset
+	}
 	r := kafka.NewReader(kafka.ReaderConfig{
-		Brokers: c.brokers, Topic: c.topic, GroupID: c.argument, Dialer: &dialer, ErrorLogger: kafkaGoWarnings(c),
+		Brokers: c.brokers, Topic: c.topic, GroupID: c.argument, Dialer: &dialer, ErrorLogger: kafkaGoWarnings(c), StartOffset: start,
 		Logger: kafka.LoggerFunc(func(format string, _ ...any) { // a Reader has no callback for assignments
 			if strings.HasPrefix(format, "subscribed to topics and partitions") {
 				c.noteAssignment()

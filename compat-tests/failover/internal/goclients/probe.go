@@ -185,7 +185,10 @@ func (c *client) sendSteadily(ctx context.Context, send func(partition int, valu
 	}
 }
 
-// fromEarliest is the default of franz-go and kafka-go.
-const fromEarliest = "auto.offset.reset=earliest"
+const (
+	// fromEarliest is the default of franz-go and kafka-go.
+	fromEarliest = "auto.offset.reset=earliest"
+	fromLatest   = "auto.offset.reset=latest"
+)
 
 func unknownSetting(setting string) error { return fmt.Errorf("unknown setting %s", setting) }

@@ -155,9 +155,13 @@ func fill(count int) step {
 		for i := range count * partitions {
 			records = append(records, &kgo.Record{Topic: t.consumed(), Partition: int32(i % partitions), Value: fmt.Append(nil, time.Now().UnixNano())})
 		}
-		// By default, the Python libraries and KafkaJS lack franz-go's codec.
-		return t.cluster.With(kgo.ProducerBatchCompression(kgo.NoCompression())).Produce(ctx, records...)
+		return t.writeUncompressed(ctx, records)
 	}
+}
+
+// writeUncompressed is needed because by default, the Python libraries and KafkaJS lack franz-go's codec.
+func (t *trial) writeUncompressed(ctx context.Context, records []*kgo.Record) error {
+	return t.cluster.With(kgo.ProducerBatchCompression(kgo.NoCompression())).Produce(ctx, records...)
 }
 
 func deleteTopics(ctx context.Context, t *trial) error {

@@ -74,3 +74,8 @@ func (c Client) abandonsIDs() bool { return c.library == "kafka-go" || c.library
 
 // resemblesKafkaGo chooses the producer whose requests are most like those of kafka-go, which a stopping gregor hands on.
 func (c Client) resemblesKafkaGo() bool { return !c.consumes() && c.library == "kafka-python-2" }
+
+// followsPatterns leaves out the libraries that have no patterns, and KafkaJS, which resolves a pattern only at its start.
+func (c Client) followsPatterns() bool {
+	return c.commits() && c.library != "sarama" && c.library != "kafka-go" && c.library != "kafkajs"
+}

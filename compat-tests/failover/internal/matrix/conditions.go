@@ -30,6 +30,10 @@ type Condition struct {
 	shareLock time.Duration
 	// earliest makes consumers without a valid position begin at the partition's start.
 	earliest bool
+	// latest makes them begin at its end, and refresh their metadata often. byPattern makes them subscribe with a pattern.
+	latest, byPattern bool
+	// redeploys gives the first member of each group a process of its own.
+	redeploys bool
 	// before runs when the topics exist, and steps run when the clients work.
 	before, steps []step
 }
@@ -68,6 +72,16 @@ var Conditions = []Condition{
 		before: []step{reassign(rotated(1, 2, 0)), fill(headStart)}, steps: []step{whileStalled(recreateTopics), wait(10 * time.Second)},
 	},
 	{Name: "topic-grows", steps: []step{addPartition, wait(20 * time.Second)}},
+	// A library that does not notice the partition while it runs gets it at the restart.
+	{
+		Name: "latest-topic-grows", only: Client.commits, latest: true, redeploys: true,
+		steps: []step{addQuietPartition, fillQuietPartition, wait(20 * time.Second), redeploy()},
+	},
+	{Name: "latest-new-topic", only: Client.followsPatterns, latest: true, byPattern: true, steps: []step{fillMatchingTopic}},
+	{
+		Name: "latest-quiet-partition", only: Client.commits, latest: true, redeploys: true,
+		before: []step{addQuietPartition}, steps: []step{wait(lagSample), redeploy(fillQuietPartition)},
+	},
 	// gregor's new topics begin at a leader epoch above 0 once a topic with such an epoch was deleted.
 	{Name: "commit-epoch-0", only: Client.commits, before: []step{reassign(rotated(1, 2, 0)), recreateTopics, commitWithEpochZero}},
 	{

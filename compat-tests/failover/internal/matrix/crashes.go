@@ -13,7 +13,7 @@ import (
 // Before the first crash, the member's reads in this time show which partitions the member has.
 const betweenCrashes = 2 * time.Second
 
-// joinAsProcess gives each group a second member, in a process of its own.
+// joinAsProcess gives each group one more member, in a process of its own.
 func joinAsProcess(ctx context.Context, t *trial) error {
 	for _, r := range t.rows {
 		if err := t.startProcess(ctx, r); err != nil {
@@ -23,7 +23,7 @@ func joinAsProcess(ctx context.Context, t *trial) error {
 	return nil
 }
 
-// startProcess starts a group's second member, or that member's successor. Both have the same settings, and so the same client id.
+// startProcess starts a member, or that member's successor. Both have the same settings, and so the same client id.
 func (t *trial) startProcess(ctx context.Context, r *row) error {
 	process, err := probes.StartProcess(r.library)
 	if err != nil {
@@ -42,17 +42,24 @@ func crashSecondMembers(ctx context.Context, t *trial) error {
 		if err := t.do(ctx, wait(betweenCrashes)); err != nil {
 			return err
 		}
-		second := r.instances[1]
-		if err := r.tell(ctx, second, "events"); err != nil {
+		if err := r.kill(ctx, r.instances[1]); err != nil {
 			return err
 		}
-		if err := second.process.Kill(); err != nil {
-			return err
-		}
-		second.Killed, second.lost = time.Now(), true
 		if err := t.startProcess(ctx, r); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// kill ends a member that has a process of its own, after it has reported its events.
+func (r *row) kill(ctx context.Context, member *instance) error {
+	if err := r.tell(ctx, member, "events"); err != nil {
+		return err
+	}
+	if err := member.process.Kill(); err != nil {
+		return err
+	}
+	member.Killed, member.lost = time.Now(), true
 	return nil
 }

@@ -88,5 +88,5 @@ func (r *row) update(ctx context.Context, topic judge.Topic, period judge.Period
 
 // settled reports whether more time would not improve the cell. A share group may still get the records that it lacks.
 func (r *row) settled() bool {
-	return r.cell.Exited || !r.cell.Stuck && !(r.shares() && r.cell.Lost > 0)
+	return r.cell.Exited || !r.cell.Stuck && r.cell.Skipped == 0 && !(r.shares() && r.cell.Lost > 0)
 }

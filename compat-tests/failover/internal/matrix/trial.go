@@ -185,9 +185,15 @@ func (t *trial) arguments(r *row, bootstrap []string, instanceID string) []strin
 	if r.consumes() {
 		topic = t.consumed()
 	}
+	if t.byPattern {
+		topic = "^" + topic + ".*"
+	}
 	args := slices.Concat([]string{strings.Join(bootstrap, ","), topic, "0,1,2", r.argument}, r.settings, probes.LoginSettings(r.library))
 	if t.earliest && r.consumes() && !r.shares() {
 		args = append(args, "auto.offset.reset=earliest")
+	}
+	if t.latest {
+		args = append(args, latestSettings(r.library)...)
 	}
 	if r.static {
 		args = append(args, "group.instance.id="+instanceID)
@@ -197,6 +203,9 @@ func (t *trial) arguments(r *row, bootstrap []string, instanceID string) []strin
 
 // startClients goes on without the clients that do not start, because their cells say so.
 func startClients(ctx context.Context, t *trial) error {
+	if t.redeploys {
+		return t.do(ctx, joinAsProcess, settle)
+	}
 	for _, r := range t.rows {
 		if err := t.start(ctx, r, t.bootstrap()); err != nil {
 			return err

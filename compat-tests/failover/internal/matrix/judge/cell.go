@@ -30,7 +30,9 @@ type Cell struct {
 	Failed int
 	// Unread counts the added partitions of which a consumer read nothing.
 	Unread int
-	Fatal  int
+	// Skipped counts the records that a group has not read of Topic.Owed.
+	Skipped int `json:",omitempty"`
+	Fatal   int
 	// Crash is set if a member was killed and restarted.
 	Crash *Crash `json:",omitempty"`
 	// Replaced counts the member ids that gregor has replaced after a crash, and Evicted counts the live members among them.

@@ -71,7 +71,8 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	}
 	// On any broker, a consumer may keep its old position in a recreated topic, unless it happens to join its group again.
 	mayKeepPosition := c.Consumer && c.Recreates
-	harmsData = (len(reasons) > 0 && !mayKeepPosition) || c.Evicted > 0
+	harmsData = (len(reasons) > 0 && !mayKeepPosition) || c.Evicted > 0 || c.Skipped > 0
+	check(c.Skipped > 0, "skipped first records: %d", c.Skipped) // however many are skipped on Kafka
 	check(c.Evicted > 0, "live members evicted early: %d", c.Evicted)
 	// If the client does not work on Kafka, only harm to data and an exit are worse.
 	if kafka.Exited || kafka.Stuck {

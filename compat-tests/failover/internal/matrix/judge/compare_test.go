@@ -54,6 +54,7 @@ func TestOnlyClearlyWorseCellsAreFaults(t *testing.T) {
 		{"an exit", consumer, Cell{Exited: true}, Cell{}, "exited"},
 		{"a fatal error", consumer, Cell{Fatal: 1}, Cell{}, "fatal errors: 1, on Kafka 0"},
 		{"a new partition", consumer, Cell{Unread: 1}, Cell{}, "unread new partitions: 1, on Kafka 0"},
+		{"first records are skipped, as on Kafka", consumer, Cell{Skipped: 10}, Cell{Skipped: 10}, "skipped first records: 10"},
 		{"stuck", consumer, Cell{Stuck: true}, Cell{}, "stuck"},
 		{"stuck, and as slow on Kafka", consumer, Cell{Stuck: true, Pause: 68 * time.Second}, Cell{Pause: time.Minute}, ""},
 		{"stuck on Kafka, and so without repeats", consumer, Cell{Repeated: 100}, Cell{Stuck: true}, ""},

@@ -13,6 +13,8 @@ import (
 type Topic struct {
 	// Partitions exist from the start, and Added follow later.
 	Partitions, Added int
+	// Owed is how many records the partition after all these has, of which a group must read each.
+	Owed int
 	// From is the offset at which consumers are to begin. If it is nil, they may begin anywhere.
 	From *int64
 	// Recreated is when the topic was created again, or zero. Older records cannot be lost or repeated.
@@ -22,7 +24,7 @@ type Topic struct {
 // Member is one consumer of a group.
 type Member struct {
 	Started time.Time
-	// Killed is zero for a live member. Only the second member of a group is killed, and the third is its successor.
+	// Killed is zero for a live member. If a group has three members, the third is the successor of the second.
 	Killed time.Time
 	// Reads are the member's events of the kind score.Read, in order.
 	Reads []score.Event
@@ -54,6 +56,7 @@ func (c *Cell) CountReads(t Topic, period Period, members []Member) {
 		c.Stuck = c.Stuck || c.Crash == nil
 	}
 	slices.SortStableFunc(reads, func(a, b score.Event) int { return a.At.Compare(b.At) })
+	c.Skipped = max(0, t.Owed-len(t.follow(t.Partitions+t.Added, period, reads).written))
 	for partition := range t.Partitions + t.Added {
 		p := t.follow(partition, period, reads)
 		c.Lost += p.lost(t.From)

@@ -70,6 +70,7 @@ func TestCountReads(t *testing.T) {
 			Cell{Pause: 4 * time.Second},
 		},
 		{"an added partition", Topic{Partitions: 1, Added: 1}, []Member{member(0, all...)}, Cell{Pause: time.Second, Unread: 1}},
+		{"owed records", Topic{Owed: 10}, []Member{member(0, append(timely(1), all...)...)}, Cell{Skipped: 2}},
 	} {
 		var got Cell
 		if got.CountReads(c.topic, period, c.members); !reflect.DeepEqual(got, c.want) {

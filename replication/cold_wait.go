@@ -13,7 +13,7 @@ import (
 
 // This file is how a request waits for cold records. The cache gives its memory to whoever waits, so a request says that it does.
 
-// Pending is the error of a read that needs data from the bucket. The load goes on without the caller, who must read again: after
+// Pending is the error of a read that needs data from the bucket, or a sync. The work goes on without the caller, who must read again: after
 // Done is closed (see Await), when its Watch is ready, or when its function from OnArrival is called. A caller that does not know
 // Pending passes on the retriable error REQUEST_TIMED_OUT.
 type Pending struct {
@@ -35,7 +35,7 @@ type ColdLoad interface {
 	Leave()
 }
 
-func (*Pending) Error() string { return "the data is still being loaded from the bucket" }
+func (*Pending) Error() string { return "the data is still being loaded from the bucket or synced" }
 func (*Pending) Unwrap() error { return kerr.RequestTimedOut }
 
 // IsPending reports whether err is a Pending.

@@ -23,6 +23,7 @@ func (l *leadership) committableEnd() int64 {
 		return l.logEnd
 	}
 	durable := log.Durable()
+	l.syncedTo = durable
 	if durable < l.logEnd && !l.syncing {
 		l.syncing = true
 		log.RequestSync((*leaderSync)(l.Partition))
@@ -87,6 +88,33 @@ func (p *Partition) endSync(wakeups *Wakeups) {
 			l.inviteFollowers()
 		}
 	}
+}
+
+// hasSyncedInheritedLog is false while the high watermark of a new leader waits for the sync of the records that it began with.
+// The caller holds role.
+func (p *Partition) hasSyncedInheritedLog() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.leadership.Load()
+	return l == nil || !l.syncing || l.syncedTo >= l.epochStart
+}
+
+// pendingSync is a Pending that ends with the log's next sync. The leader has heard of that sync by then, because it has asked earlier.
+func (p *Partition) pendingSync() *Pending {
+	done, log := make(chan struct{}), p.log.Load()
+	log.RequestSync(closeAfterSync(done))
+	log.StartSyncs()
+	return &Pending{Done: done}
+}
+
+type closeAfterSync chan struct{}
+
+func (done closeAfterSync) Synced(_ *storage.Log, err error, _ *storage.SyncRound) {
+	if err != nil {
+		time.AfterFunc(syncRetryPause, func() { close(done) })
+		return
+	}
+	close(done)
 }
 
 // replacesFormerLeaders says that this leader has synced all records of which a former leader may have the only durable copy.

@@ -301,3 +301,24 @@ func TestLeaderReplacesFormerLeadersOnlyAfterItsSync(t *testing.T) {
 		}
 	})
 }
+
+// A single Kafka broker never returns OFFSET_NOT_AVAILABLE after a crash, so not every client retries it.
+func TestListOffsetWaitsForTheSyncOfANewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSyncs(t, 1, nil, func(*storage.LogConfig) {})
+		p := s.parts[0]
+		produce(t, p, 3)
+		if _, err := p.assign(assignment{leader: 1, leaderEpoch: 2, partitionEpoch: 2, replicas: []int32{1}, isr: []int32{1}}); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, func() { close(s.release) })
+		var found ListedOffset
+		err := Await(t.Context(), func() (err error) {
+			found, err = p.ListOffset(TimestampLatest, ListOptions{ReplicaID: -1, CurrentLeaderEpoch: NoEpoch})
+			return err
+		})
+		if err != nil || found.Offset != 3 {
+			t.Errorf("%+v, %v", found, err)
+		}
+	})
+}

@@ -25,6 +25,8 @@ type leadership struct {
 	// saved is the high watermark at the last hold that the leader noticed; see hold.go.
 	saved      savedWatermark
 	savedStart savedStart
+	// syncedTo is the log's durable offset as the high watermark has last seen it.
+	syncedTo int64
 	// advanceDue says that a timer will call advanceAgain.
 	advanceDue bool
 }

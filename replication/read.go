@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -406,10 +407,19 @@ func (l *leadership) lagsBehindEpochStart(log *storage.Log) bool {
 // A leader whose high watermark is still below the start of its epoch does not know yet how far its
 // predecessor had committed. For the latest offset and for offsets beyond the watermark, the result
 // is then OFFSET_NOT_AVAILABLE rather than an offset lower than one returned before (KIP-207).
-// A search by time returns Pending while it waits for the bucket.
+// The error is Pending while the leader's own sync holds that watermark back, and while a search by time waits for the bucket.
 func (p *Partition) ListOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
+	wasSynced := p.hasSyncedInheritedLog()
+	found, err := p.listOffset(ts, o)
+	if errors.Is(err, kerr.OffsetNotAvailable) && !wasSynced {
+		return notListed, p.pendingSync()
+	}
+	return found, err
+}
+
+func (p *Partition) listOffset(ts int64, o ListOptions) (ListedOffset, error) {
 	const debuggingReplica = -2
 	log, err := p.readable(o.CurrentLeaderEpoch, o.ReplicaID == debuggingReplica)
 	if err != nil {

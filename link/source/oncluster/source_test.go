@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -124,8 +125,13 @@ func TestRecordsSettingsAndOffsets(t *testing.T) {
 		t.Errorf("configs %v", configs)
 	}
 	want := []source.GroupOffsets{{Group: "g", Offsets: []source.Offset{{Topic: "orders", Offset: 2, LeaderEpoch: -1, Metadata: "m"}}}}
-	if groups := must(s.Offsets(ctx)); !reflect.DeepEqual(groups, want) {
-		t.Errorf("offsets %+v", groups)
+	var groups []source.GroupOffsets
+	clustertest.Soon(t, "all shards of the group coordinator have loaded", func() bool {
+		groups, err = s.Offsets(ctx)
+		return !errors.Is(err, kerr.CoordinatorLoadInProgress)
+	})
+	if err != nil || !reflect.DeepEqual(groups, want) {
+		t.Errorf("offsets %+v: %v", groups, err)
 	}
 	if _, err := s.ACLs(ctx); !errors.Is(err, source.ErrNoAuthorizer) {
 		t.Errorf("ACLs: %v", err)

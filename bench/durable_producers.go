@@ -16,6 +16,9 @@ import (
 // durableRate is the records per second of a default producer.
 const durableRate = 20_000
 
+// journalWarmupSteps of 2.5 s fill both files of gregor's journal. They grow only once after a start, which delays 32 syncs by about 5 ms.
+const journalWarmupSteps = 4
+
 // pacedProducer is realProducer.run, or the same with franz-go in this process.
 type pacedProducer func(s *subject, r producerRun, meanwhile func() error) ([]time.Duration, error)
 
@@ -76,8 +79,8 @@ func (b *bench) defaultProducer(number, library string, produce pacedProducer, p
 			_, err := produce(on.subject, run, sleeping(0))
 			return err
 		}
-		// The first step warms the producer up, and pays for the first sync of each log.
-		if on.name != "kafka" {
+		// These steps warm the producer up, pay for the first sync of each log, and let the journal reach its size.
+		for i := 0; on.name != "kafka" && i < journalWarmupSteps; i++ {
 			if err := step(); err != nil {
 				return err
 			}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"syscall"
+	_ "unsafe" // for go:linkname
 
 	"golang.org/x/sys/unix"
 
@@ -22,12 +24,35 @@ func openFile(name string, flag int) (*os.File, error) {
 // syncFile uses fdatasync: it writes the size with the data and leaves only times behind.
 func syncFile(f *osFile) error {
 	for {
-		err := unix.Fdatasync(int(f.fd))
-		if err != unix.EINTR {
-			return err
+		switch errno := blockingFdatasync(f.fd); errno {
+		case 0:
+			return nil
+		case unix.EINTR:
+		default:
+			return errno
 		}
 	}
 }
+
+// blockingFdatasync tells the Go runtime that the call will block. The runtime's monitor thread otherwise wakes every 20 microseconds
+// to find that out, which takes more CPU time than a small sync does.
+//
+//go:nosplit
+//go:norace
+func blockingFdatasync(fd uintptr) syscall.Errno {
+	entersyscallblock()
+	_, _, errno := syscall.RawSyscall6(unix.SYS_FDATASYNC, fd, 0, 0, 0, 0, 0)
+	exitsyscall()
+	return errno
+}
+
+// Go keeps these two functions available to other packages (go.dev/issue/67401).
+
+//go:linkname entersyscallblock runtime.entersyscallblock
+func entersyscallblock()
+
+//go:linkname exitsyscall runtime.exitsyscall
+func exitsyscall()
 
 // preallocate reserves blocks. On a file system that cannot it sets the size, which is all that Kafka does.
 func preallocate(f *osFile, size int64) error {

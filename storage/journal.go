@@ -18,7 +18,9 @@ import (
 const (
 	// mostJournalFileBytes is the limit for truncations, which a file also takes when it is too full for tails.
 	mostJournalFileBytes = 32 << 20
-	// journalFlushesAtOnce is low, because the rounds share the disk with these flushes.
+	// The rounds share the disk with a release, and would queue behind its writes. So a release flushes one log at a time, until the current
+	// file is a third full or unhurriedRelease has passed.
+	unhurriedRelease     = 2 * time.Second
 	journalFlushesAtOnce = 8
 	journalEraseInterval = time.Minute
 )
@@ -40,6 +42,8 @@ type journal struct {
 	marked     atomic.Bool
 	// outdated says that the start has found a checkpoint without that mark.
 	outdated bool
+	// fillsUp says that a third of the current file is used.
+	fillsUp atomic.Bool
 	// stopped says that the Manager is being closed.
 	stopped *atomic.Bool
 
@@ -79,6 +83,7 @@ func (j *journal) beginRound() (takesTails bool) {
 	if j.current.end >= j.fileBytes && !j.stopped.Load() {
 		j.leaveFullFile()
 	}
+	j.fillsUp.Store(j.current.end >= j.fileBytes/3)
 	j.round = j.round[:0]
 	if f := j.current; f.end == 0 {
 		f.header = journalHeader{j.generation, rand.Uint64()}
@@ -188,6 +193,7 @@ func (j *journal) leaveFullFile() {
 func (j *journal) switchFiles() {
 	j.current, j.other = j.other, j.current
 	j.generation++
+	j.fillsUp.Store(false)
 }
 
 // release flushes the logs of a file, takes the file out of use, and erases it from a position on. If that finds no space or no
@@ -217,7 +223,7 @@ func (j *journal) flush(journaled []journaledLog) error {
 			logs = append(logs, in.log)
 		}
 	}
-	return parallel(journalFlushesAtOnce, logs, func(l *Log) error {
+	flush := func(l *Log) error {
 		if j.stopped.Load() {
 			return errClosed
 		}
@@ -225,7 +231,13 @@ func (j *journal) flush(journaled []journaledLog) error {
 			return err
 		}
 		return nil
-	})
+	}
+	for began := time.Now(); len(logs) > 0 && !j.fillsUp.Load() && time.Since(began) < unhurriedRelease; logs = logs[1:] {
+		if err := flush(logs[0]); err != nil {
+			return err
+		}
+	}
+	return parallel(journalFlushesAtOnce, logs, flush)
 }
 
 // erase is the periodic task that releases one file, and overwrites all of it with zeros. So the journal keeps no record for longer than

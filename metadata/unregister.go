@@ -24,7 +24,7 @@ func Unregister(img *Image, id int32, retried bool) (Outcome, Plan) {
 		return Outcome{kerr.InvalidRequest, fmt.Sprintf("Broker ID %d is up. Stop it first.", id)}, Plan{}
 	case s != nil && s.regRevision != 0:
 		if names := img.partitionsDependingOn(id); len(names) > 0 {
-			return Outcome{kerr.InvalidRequest, fmt.Sprintf("Broker ID %d is the only replica in the ISR, ELR or last known ELR of %s. "+
+			return Outcome{kerr.InvalidRequest, fmt.Sprintf("Broker ID %d may have the only complete replica of %s. "+
 				"Start the broker, or give up its records first: run an unclean leader election for these partitions, or delete their topics.", id, listPartitions(names))}, Plan{}
 		}
 		return Outcome{}, Plan{
@@ -37,14 +37,15 @@ func Unregister(img *Image, id int32, retried bool) (Outcome, Plan) {
 	return Outcome{kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker ID %d is not currently registered", id)}, Plan{}
 }
 
-// partitionsDependingOn names the partitions in which a broker has the only replica with a rank,
-// and which have other replicas that could lead in its place.
+// partitionsDependingOn names the partitions in which a broker has the only replica with a rank, or is a former leader that an election
+// waits for, and which have other replicas that could lead in its place.
 func (i *Image) partitionsDependingOn(id int32) (names []string) {
 	for t, n := range i.partitionsOn([]int32{id}) {
 		p := t.Partitions[n]
 		others := without(p.Replicas, []int32{id})
 		ranked := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
-		if slices.Contains(ranked, id) && len(others) > 0 && !slices.ContainsFunc(intersect(others, ranked), i.registered) {
+		onlyRanked := slices.Contains(ranked, id) && !slices.ContainsFunc(intersect(others, ranked), i.registered)
+		if len(others) > 0 && (onlyRanked || p.Leader == NoLeader && slices.Contains(p.FormerLeaders, id)) {
 			names = append(names, fmt.Sprint(t.Name, "-", n))
 		}
 	}

@@ -153,6 +153,9 @@ func (l *Log) rollIfDue(records []byte, cfg *LogConfig, now time.Time) (rolled, 
 	if beforeMarker {
 		l.dir.space.rollBytes.Add(-l.active.sealBytes())
 	}
+	if l.isPurged() {
+		l.rolledAfterPurgeMs = now.UnixMilli()
+	}
 	l.roll(l.tail.end, now)
 	l.rolled = true
 	return true, false
@@ -371,7 +374,7 @@ func (l *Log) mustRoll(records []byte, cfg *LogConfig, now time.Time) bool {
 	if size == 0 {
 		return false
 	}
-	if l.isPurged() {
+	if l.rollsAfterPurge(now) {
 		return true // new records would keep the deleted ones on disk
 	}
 	if s.offsets.size() >= int(cfg.SegmentIndexBytes)/offsetEntrySize*offsetEntrySize ||

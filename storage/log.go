@@ -83,22 +83,24 @@ type Log struct {
 	recoveredTo atomic.Int64 // how far recovery has read, for loadProgress
 
 	// mu is the append lock. Under it: no fsync, no rename, no create.
-	mu          sync.Mutex
-	closed      bool
-	active      *segment
-	out         *handle // of active, once it was written to
-	ready       bool    // active's indexes are loaded for appending
-	touched     bool    // something changed since the last clean shut-down
-	producers   *producers
-	spare       *spare
-	spareSeq    int64
-	seals       []seal // rolled, not yet renamed and sealed
-	jitterMs    int64  // of the active segment
-	queued      bool   // housekeep is under way or asked for
-	rolled      bool   // an append has rolled since the last housekeep
-	flushDue    bool   // FlushSoon was called since the last housekeep
-	spillDue    bool   // housekeep has to write the indexes of the active segment
-	snapshotDue bool   // housekeep has to call snapshotActive
+	mu        sync.Mutex
+	closed    bool
+	active    *segment
+	out       *handle // of active, once it was written to
+	ready     bool    // active's indexes are loaded for appending
+	touched   bool    // something changed since the last clean shut-down
+	producers *producers
+	spare     *spare
+	spareSeq  int64
+	seals     []seal // rolled, not yet renamed and sealed
+	jitterMs  int64  // of the active segment
+	queued    bool   // housekeep is under way or asked for
+	rolled    bool   // an append has rolled since the last housekeep
+	// rolledAfterPurgeMs is when an append last began a new segment after a complete purge.
+	rolledAfterPurgeMs int64
+	flushDue           bool // FlushSoon was called since the last housekeep
+	spillDue           bool // housekeep has to write the indexes of the active segment
+	snapshotDue        bool // housekeep has to call snapshotActive
 
 	spareMu sync.Mutex // one maker of a spare at a time; before mu
 

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -39,6 +40,11 @@ func (l *Log) NoteLeadersStart(off int64) { l.leadersStart.Store(off) }
 // isPurged says whether all records of the log are deleted, here or at the leader. Under mu.
 func (l *Log) isPurged() bool {
 	return l.tail.end <= l.start.Load() || l.tail.end == l.leadersStart.Load() // a higher start is from before a truncation
+}
+
+// rollsAfterPurge limits the rolls of a work queue that purges each record as soon as it is processed. Under mu.
+func (l *Log) rollsAfterPurge(now time.Time) bool {
+	return l.isPurged() && now.Sub(time.UnixMilli(l.rolledAfterPurgeMs)).Abs() >= time.Minute
 }
 
 // SyncStart makes the log start durable, unless the log has write.caching. One fsync serves all logs of the directory.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,6 +97,31 @@ func TestCompletePurgeErasesAllReplicas(t *testing.T) {
 			c.Node(3).WantValues("t", append(kept, "c")...)
 		})
 	}
+}
+
+func TestPurgeAfterEachRecordMakesNoSegmentForEach(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopic("jobs", 1, 1)
+		admin := kadm.NewClient(c.Client())
+		var created atomic.Int64
+		c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "jobs-0") {
+				created.Add(1)
+			}
+			return nil
+		})
+		const jobs = 40
+		for range jobs {
+			c.Produce("jobs", "job")
+			deleted, err := admin.DeleteRecords(t.Context(), kadm.Offsets{"jobs": {0: {Topic: "jobs", At: -1}}})
+			if err = errors.Join(err, deleted.Error()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := created.Load(); n == 0 || n > jobs/2 {
+			t.Errorf("%d jobs have created %d files", jobs, n)
+		}
+	})
 }
 
 func TestTopicThatWasDeletedDuringARestartLeavesTheDisk(t *testing.T) {

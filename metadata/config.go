@@ -120,6 +120,12 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 			return
 		}
 	}
+	if a.Resource.Type == ConfigTopic && IsInternal(a.Resource.Name) {
+		if problem := guardCoordinatorConfigs(img.Topic(a.Resource.Name), next); problem != "" {
+			r.fail(kerr.PolicyViolation, problem)
+			return
+		}
+	}
 	if err, message := env.Rules.check(a.Resource, next, changed); err != nil {
 		r.fail(err, message)
 		return

@@ -57,3 +57,25 @@ func TestTestBrokersDeleteTheirOwnTopics(t *testing.T) {
 		}
 	})
 }
+
+func TestRetentionForAllTopicsDeletesNoStateOfACoordinator(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, cluster *clustertest.Cluster) {
+		c := ruledCluster{cluster, t, kadm.NewClient(cluster.Client())}
+		for _, topic := range c.createOwnTopics()[:3] {
+			before := c.Image().Topic(topic).Configs
+			err := c.altered(c.admin.AlterTopicConfigsState(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}, topic))
+			if before["cleanup.policy"] != "compact" {
+				c.rejects(err, "gregor topic unprotect "+topic)
+				continue
+			}
+			c.allows(err)
+			c.Await("the setting", func(img *metadata.Image) bool { return img.Topic(topic).Configs["retention.ms"] == "1000" })
+			if policy := c.Image().Topic(topic).Configs["cleanup.policy"]; policy != "compact" {
+				t.Errorf("%s has cleanup.policy=%s", topic, policy)
+			}
+			c.rejects(c.alter(topic, "cleanup.policy=delete"), "gregor topic unprotect "+topic)
+			c.allows(c.alter(topic, "delete.internal.topic.enable=true"))
+			c.allows(c.alter(topic, "cleanup.policy=delete"))
+		}
+	})
+}

@@ -186,8 +186,8 @@ func (s *Shard) assignedByLeader(id, topic string) map[int32]bool {
 // beginsAtZero returns the range of a topic's partitions in which a group without an offset begins at 0. end is the number of
 // partitions, or 0 if the group gets no offset in added partitions either.
 func (s *Shard) beginsAtZero(id, topic string) (first, end int32) {
-	t, offsets := s.image().Topic(topic), s.offsets[id]
-	if t == nil || offsets == nil || offsets.committed.count == 0 {
+	t := s.image().Topic(topic)
+	if t == nil || !s.hasCommitted(id) {
 		return 0, 0
 	}
 	end = int32(len(t.Partitions))
@@ -198,6 +198,21 @@ func (s *Shard) beginsAtZero(id, topic string) (first, end int32) {
 		return r.firstAdded(), end
 	}
 	return 0, 0
+}
+
+// hasCommitted also holds for a running group whose offsets went with their topic.
+func (s *Shard) hasCommitted(id string) bool {
+	if offsets := s.offsets[id]; offsets != nil && offsets.committed.count > 0 {
+		return true
+	}
+	if g := s.groups[id]; g != nil {
+		for m := range g.watchedMembers() {
+			if m.lostOffsets {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // wasAwaited says that a member subscribes to a topic that is younger than its membership.

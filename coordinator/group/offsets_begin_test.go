@@ -203,7 +203,11 @@ func TestANewTopicBeginsAtZeroForTheMembersThatAwaitedIt(t *testing.T) {
 		"the coordinator moves afterward": {true, func(w *world, _ soleMember) { w.createT(true); w.load() }, none},
 		"the member has left":             {true, func(w *world, m soleMember) { w.createT(true); m.leave() }, none},
 		"it comes with records":           {true, func(w *world, _ soleMember) { w.createT(false) }, none},
-		"the group never commits":         {false, func(w *world, _ soleMember) { w.createT(true) }, none},
+		"its only topic was deleted": {true, func(w *world, _ soleMember) {
+			w.apply(w.s.ForgetTopics(w.now, w.ticket(), map[string]metadata.ID{"u": w.img.Topic("u").ID}))
+			w.createT(true)
+		}, zero},
+		"the group never commits": {false, func(w *world, _ soleMember) { w.createT(true) }, none},
 	} {
 		for _, kind := range offsetKinds {
 			t.Run(fmt.Sprint(name, ", ", kind), func(t *testing.T) {

@@ -38,10 +38,11 @@ func (b *Balancer) collect(ch chan<- prometheus.Metric) {
 	}
 	unlike := service.Desc("balancer_unlike_brokers",
 		"Brokers that lack a listener of the others (what listeners), or have other topic defaults (what topic_defaults) or another authorizer or bucket "+
-			"(what settings). gregor balance status names them. Only the controller reports it.", "what")
+			"(what settings), or a shorter retention in their file than applies (what retention). gregor doctor names them. Only the controller reports it.", "what")
 	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, listeners, "listeners")
 	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, defaults, "topic_defaults")
 	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, settings, "settings")
+	ch <- prometheus.MustNewConstMetric(unlike, prometheus.GaugeValue, float64(f.ShorterRetentions), "retention")
 	blocked := service.Desc("balancer_blocked", "Replicas that the balancer should move and cannot. gregor balance status lists them. Only the controller reports it.", "reason")
 	for _, kind := range balance.ObstacleKinds() {
 		ch <- prometheus.MustNewConstMetric(blocked, prometheus.GaugeValue, float64(f.Blocked[kind]), string(kind))

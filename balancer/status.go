@@ -247,6 +247,8 @@ type Figures struct {
 	Blocked          map[balance.ObstacleKind]int
 	BytesLeft        int64
 	Differences      []balance.Difference
+	// ShorterRetentions is metadata.Image.ShorterRetentions.
+	ShorterRetentions int
 }
 
 type figuresBoard struct{ latest atomic.Pointer[Figures] }
@@ -261,7 +263,7 @@ func (b *Balancer) publishFigures() {
 		return
 	}
 	f := &Figures{Running: map[balance.Reason]int{}, Planned: map[balance.Reason]int{}, Blocked: map[balance.ObstacleKind]int{}, BytesLeft: bytesOf(b.plan.queue)}
-	f.Differences = b.permits.differences
+	f.Differences, f.ShorterRetentions = b.permits.differences, b.history.img.ShorterRetentions()
 	for _, move := range b.history.moves {
 		f.Running[move.reason]++
 		f.BytesLeft += move.bytesLeft()

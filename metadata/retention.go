@@ -58,3 +58,17 @@ func retentionChanged(old, new *Image) bool {
 	now, known := new.ClusterRetention()
 	return before != now || wasKnown != known
 }
+
+// ShorterRetentions counts the brokers whose files would remove records that the cluster keeps for the sake of another file.
+func (i *Image) ShorterRetentions() (brokers int) {
+	all, _ := i.ClusterRetention()
+	_, timeIsDynamic := i.Config(allBrokers())["log.retention.ms"]
+	_, policyIsDynamic := i.Config(allBrokers())["log.cleanup.policy"]
+	for _, s := range i.regs {
+		r, known := s.retention(i)
+		if known && (!timeIsDynamic && r.Ms != all.Ms || !policyIsDynamic && (r.Delete != all.Delete || r.Compact != all.Compact)) {
+			brokers++
+		}
+	}
+	return brokers
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 )
 
@@ -74,7 +75,9 @@ func TestALowerRetentionAppliesWithTheLastRestart(t *testing.T) {
 			c.Stop(id)
 			c.Start(id, "log.retention.hours=1")
 			c.AwaitBrokers(2)
+			c.Await("the count for the alert", func(img *metadata.Image) bool { return img.ShorterRetentions() == int(3-id) })
 		}
+		c.AwaitLine("another broker's file keeps records longer")
 		clustertest.Soon(t, "the lower retention", func() bool { return c.Node(2).Logs.Log(ledgerPartition).Config().RetentionMs == 3_600_000 })
 	})
 }

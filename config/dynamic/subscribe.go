@@ -19,10 +19,14 @@ func Follow(v *config.Values, nodeID int32, log zerolog.Logger) func(*metadata.D
 	all := metadata.ConfigResource{Type: metadata.ConfigBroker}
 	own := metadata.ConfigResource{Type: metadata.ConfigBroker, Name: strconv.Itoa(int(nodeID))}
 	var lastOfAll, lastOwn map[string]string
+	retention := v.FileRetention()
 	return func(d *metadata.Delta, img *metadata.Image) {
 		v.SetClusterBacksUp(img.Backup().Records)
 		if d.Retention {
-			ApplyClusterRetention(v, img)
+			if applied := ApplyClusterRetention(v, img); applied != retention {
+				retention = applied
+				logRetention(v, applied, log)
+			}
 		}
 		if !slices.Contains(d.Configs, all) && !slices.Contains(d.Configs, own) {
 			return

@@ -169,7 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers differ from the others in their {{ $labels.what }}"
-          description: "A failover to such a broker can delete records or lock out clients. gregor balance status says what differs."
+          description: "A failover to such a broker can delete records or lock out clients, and a longer retention can fill the disks. gregor doctor says what differs."
       - alert: KafkaReplicaStartedOver
         expr: increase(gregor_compaction_start_overs_total[15m]) > 0
         labels: {severity: warning}

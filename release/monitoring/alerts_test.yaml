@@ -127,7 +127,7 @@ tests:
           - exp_labels: {severity: warning, job: gregor, what: listeners}
             exp_annotations:
               summary: 1 brokers differ from the others in their listeners
-              description: A failover to such a broker can delete records or lock out clients. gregor balance status says what differs.
+              description: A failover to such a broker can delete records or lock out clients, and a longer retention can fill the disks. gregor doctor says what differs.
   - interval: 1m
     name: replicas of compacted topics
     input_series:

@@ -6,7 +6,7 @@ import "slices"
 // records, until a later leader reports that it has synced the log with which it began (ISRChange.Synced). Until then, an election by log
 // comparison waits for that replica without limit, and a reassignment does not drop it.
 
-// noteFormerLeader brings FormerLeaders up to date after an election.
+// noteFormerLeader brings FormerLeaders up to date after an election, or after the replacement of a disk.
 func (next *Partition) noteFormerLeader(old *Partition, r rules) {
 	if len(next.FormerLeaders) == 0 && next.Leader == old.Leader {
 		return
@@ -17,7 +17,7 @@ func (next *Partition) noteFormerLeader(old *Partition, r rules) {
 		return
 	}
 	for _, id := range next.Replicas {
-		if id != next.Leader && (id == old.Leader || slices.Contains(former, id)) {
+		if id != next.Leader && (id == old.Leader || slices.Contains(former, id)) && !r.foreign(id, r.partition) {
 			next.FormerLeaders = append(next.FormerLeaders, id)
 		}
 	}

@@ -77,7 +77,9 @@ func TestALowerRetentionAppliesWithTheLastRestart(t *testing.T) {
 			c.AwaitBrokers(2)
 			c.Await("the count for the alert", func(img *metadata.Image) bool { return img.ShorterRetentions() == int(3-id) })
 		}
-		c.AwaitLine("another broker's file keeps records longer")
+		if len(c.Logged("another broker's file keeps records longer")) == 0 {
+			t.Error("no broker has logged that the files differ")
+		}
 		clustertest.Soon(t, "the lower retention", func() bool { return c.Node(2).Logs.Log(ledgerPartition).Config().RetentionMs == 3_600_000 })
 	})
 }

@@ -27,7 +27,8 @@ func (n *Node) newFollow(o Options, adopter *adopt.Adopter) {
 	})
 	listeners := n.listenerAuthentication(o.Config)
 	n.follow = follow.New(follow.Options{
-		NodeID: n.id, Config: o.Config, Cluster: n.controller, Partitions: n.partitions, Coordinators: n.cutover, Adopt: adopter.Adopt,
+		NodeID: n.id, Config: o.Config, Cluster: n.controller, Partitions: n.partitions, Coordinators: n.cutover,
+		Adopt: adopter.Adopt, CompareOffsets: adopter.Compare,
 		Ask: func(ctx context.Context, broker int32, q follow.Question) (follow.Answer, error) {
 			return followCall.Ask(ctx, n.calls, broker, q)
 		},

@@ -1,7 +1,8 @@
 // Package adopt gives groups the positions that come with a topic, when an undelete or a cutover brings that topic. A group without a
 // position would begin where its reset policy says, and by default skip all records that it has not read yet.
 //
-// A position never replaces one that the group has here, so a call can be repeated. The package keeps no state between calls.
+// A position replaces one that the group has here only while the topic is a mirror topic, so a call can be repeated. The package keeps no
+// state between calls.
 package adopt
 
 import (
@@ -9,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -23,7 +23,12 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-var adoptCall = rpc.Define[request, struct{}]("adoptOffsets")
+var (
+	adoptCall   = rpc.Define[request, Overlaps]("adoptOffsets")
+	compareCall = rpc.Define[request, Overlaps]("compareOffsets")
+)
+
+var errInUse = errors.New("a consumer has just begun to read a mirror topic")
 
 // request has the offsets for the shards that one broker leads.
 type request struct {
@@ -54,11 +59,13 @@ type Adopter struct{ o Options }
 func New(o Options) *Adopter {
 	a := &Adopter{o}
 	adoptCall.Handle(o.Calls, a.storeHere)
+	compareCall.Handle(o.Calls, a.compareHere)
 	return a
 }
 
-// Adopt stores the positions where their groups have none. Committed offsets may come before their topic, whereas a share group's topic
-// must exist. The groups that a link holds are left out, because they follow the source.
+// Adopt stores the positions where their groups have none, and replaces committed offsets in mirror topics. Committed offsets may come
+// before their topic, whereas a share group's topic must exist. The groups that a link holds are left out, because they follow the source.
+// It fails if Compare would find a committed offset in use.
 //
 // A coordinator of release 0.8.0 causes rpc.ErrUnknownCall, and the other positions are stored all the same. COMPAT(0.8)
 func (a *Adopter) Adopt(ctx context.Context, positions []logstate.Position) (unknownCall error) {
@@ -94,7 +101,7 @@ func retry(ctx context.Context, positions []logstate.Position, store func(contex
 	pause := backoff.Backoff{First: 10 * time.Millisecond, Longest: time.Second}
 	for {
 		err := store(ctx, positions)
-		if err == nil || rpc.AllAre(err, rpc.ErrUnknownCall) || pause.Wait(ctx) != nil {
+		if err == nil || errors.Is(err, errInUse) || rpc.AllAre(err, rpc.ErrUnknownCall) || pause.Wait(ctx) != nil {
 			return err
 		}
 	}
@@ -109,6 +116,15 @@ func (a *Adopter) storeOffsets(ctx context.Context, positions []logstate.Positio
 	if topic == nil {
 		return errors.New(metadata.OffsetsTopic + " does not exist")
 	}
+	responses, err := adoptCall.AskEach(ctx, a.o.Calls, byCoordinator(img, topic, positions))
+	if slices.ContainsFunc(responses, func(o Overlaps) bool { return len(o.InUse) > 0 }) {
+		return errInUse
+	}
+	return err
+}
+
+// byCoordinator makes a request for each broker that leads a partition of the offsets topic with one of the groups.
+func byCoordinator(img *metadata.Image, topic *metadata.Topic, positions []logstate.Position) map[int32]request {
 	requests := map[int32]request{}
 	for _, p := range positions {
 		shard := img.ShardIn(topic, p.Group)
@@ -118,24 +134,29 @@ func (a *Adopter) storeOffsets(ctx context.Context, positions []logstate.Positio
 		}
 		requests[leader].Shards[shard] = append(requests[leader].Shards[shard], p)
 	}
-	_, err := adoptCall.AskEach(ctx, a.o.Calls, requests)
-	return err
+	return requests
 }
 
-func (a *Adopter) storeHere(ctx context.Context, q request) (struct{}, error) {
-	errs := persister.Each(slices.Sorted(maps.Keys(q.Shards)), func(shard int32) error {
-		var offsets []group.Adopted
-		for _, p := range q.Shards[shard] {
-			offsets = append(offsets, group.Adopted{Group: p.Group, TopicID: p.TopicID, Copied: group.Copied{
-				Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
-			}})
+// storeHere compares and stores in one step of each shard, so that no consumer can join in between.
+func (a *Adopter) storeHere(ctx context.Context, q request) (Overlaps, error) {
+	return q.eachShard(func(shard int32, positions []logstate.Position) (any, error) {
+		offsets := make([]group.Adopted, len(positions))
+		for i, p := range positions {
+			offsets[i] = adopted(p)
 		}
-		_, err := a.o.Groups.Call(ctx, shard, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+		return a.o.Groups.Call(ctx, shard, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+			if found := overlapsIn(s, positions); len(found.InUse) > 0 {
+				return found.reply(t)
+			}
 			return s.AdoptOffsets(now, t, offsets)
 		})
-		return err
 	})
-	return struct{}{}, cmp.Or(errs...)
+}
+
+func adopted(p logstate.Position) group.Adopted {
+	return group.Adopted{Group: p.Group, TopicID: p.TopicID, Copied: group.Copied{
+		Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
+	}}
 }
 
 // createShareStates needs no group coordinator, because a share group uses the states that it finds when it subscribes to a topic.

@@ -16,7 +16,7 @@ import (
 // anyName is one that no topic or group of a source has. A user who may not ask for it does not see all of them.
 const anyName = "gregor-follow-any-name"
 
-const keepOwnGroups = "With --groups none they keep running, and the cutover brings the offsets that they lack."
+const keepOwnGroups = "With --groups none they keep running, and the cutover brings the source's offsets in the link's topics."
 
 // Add looks at a source and, unless that is all, begins to follow it.
 func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
@@ -60,7 +60,7 @@ func (s *Service) Add(ctx context.Context, r AddRequest) (*Survey, error) {
 	if err := checkHiddenGroups(ctx, from, &link, inspected); err != nil {
 		return nil, err
 	}
-	if err := s.checkOwnGroups(ctx, &link, r, inspected); err != nil {
+	if err := s.checkOwnGroups(ctx, &link, r, hasTopicsOf(img, view), inspected); err != nil {
 		return nil, err
 	}
 	in := s.inspect(ctx, &link, from, view)
@@ -169,9 +169,14 @@ func checkHiddenGroups(ctx context.Context, from *source.Source, link *metadata.
 	return nil
 }
 
-// checkOwnGroups refuses a link that would delete groups which nobody has given up. A link for some topics is a later stage of a
-// migration, and leaves these groups alone unless the request says otherwise.
-func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r AddRequest, inspected *Survey) error {
+// hasTopicsOf says whether an earlier cutover has brought topics from the source. Nothing else gives two clusters the same topic id.
+func hasTopicsOf(img *metadata.Image, view *source.View) bool {
+	return slices.ContainsFunc(img.Topics(), func(t *metadata.Topic) bool { return !t.Internal && view.ByID[t.ID] != nil })
+}
+
+// checkOwnGroups refuses a link that would delete groups which nobody has given up. A later stage of a migration leaves these groups
+// alone unless the request says otherwise.
+func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r AddRequest, laterStage bool, inspected *Survey) error {
 	if link.Groups == metadata.GroupsNone {
 		return nil
 	}
@@ -180,7 +185,7 @@ func (s *Service) checkOwnGroups(ctx context.Context, link *metadata.Link, r Add
 	switch {
 	case err != nil:
 		return fmt.Errorf("this cluster's own groups cannot be listed: %w", err)
-	case len(names) > 0 && r.Topics != "" && r.Groups == "" && !r.Forward && !r.ReplaceGroups:
+	case len(names) > 0 && laterStage && r.Topics != "" && r.Groups == "" && !r.Forward && !r.ReplaceGroups:
 		link.Groups = metadata.GroupsNone
 		return nil
 	case own.Open > 0:

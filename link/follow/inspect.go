@@ -90,7 +90,7 @@ func groupParts(how metadata.LinkGroups) []Part {
 		groups.Note = "only offsets, so members join again at the cutover"
 	}
 	if how == metadata.GroupsNone {
-		groups.Note = "this cluster's groups keep running, and the cutover brings the offsets that they lack in the link's topics"
+		groups.Note = "this cluster's groups keep running, and the cutover brings the source's offsets in the link's topics"
 	}
 	if how != metadata.GroupsByLog {
 		transactions.Note = "those that are open at the cutover are aborted, and their producers have to start again"

@@ -37,6 +37,8 @@ type Findings struct {
 	// ActiveGroups and IdleGroups are still at the source; see Migration.
 	ActiveGroups []string `json:"ActiveGroups,omitempty"`
 	IdleGroups   []string `json:"IdleGroups,omitempty"`
+	// ReplacedOffsets names the groups and mirror topics in which the cutover replaces offsets that were committed here.
+	ReplacedOffsets string `json:"ReplacedOffsets,omitempty"`
 }
 
 func (f *Findings) obstacle(topic string, format string, args ...any) {
@@ -145,6 +147,7 @@ func (d *linkCoordinator) look(ctx context.Context, link *metadata.Link) Finding
 	f.Obstacles = append(f.Obstacles, d.ofLastSync...)
 	f.reportRestored(d.o.Cluster.Image())
 	f.reportGroups(link, d.sourceGroups)
+	d.reportOverlaps(ctx, link, &f)
 	return f
 }
 

@@ -2,7 +2,10 @@ package follow
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/gregor-broker/gregor/coordinator/logstate"
@@ -11,7 +14,60 @@ import (
 )
 
 // A link with metadata.GroupsNone leaves this cluster's groups running, as every later stage of a migration must. Its topics still
-// bring their offsets: the cutover gives them to the groups that have none here. An earlier copy could not be told from a commit here.
+// bring their offsets at the cutover. These replace what a group has committed in a mirror topic here, because that group may have begun
+// at the end of the log. A consumer that is still running would overwrite them, so it prevents the cutover.
+
+// sourcePositions returns the offsets that the source showed last in the mirror topics.
+func (d *linkCoordinator) sourcePositions(img *metadata.Image) (positions []logstate.Position) {
+	for _, g := range d.sourceGroups {
+		for _, o := range g.Offsets {
+			t := img.Topic(o.Topic)
+			if !img.IsShadow(t) || t.Gone || !img.HasPartition(o.Topic, o.Partition) || o.Offset < 0 || strings.HasPrefix(g.Group, metadata.TrialPrefix) {
+				continue
+			}
+			positions = append(positions, logstate.Position{
+				Group: g.Group, Share: g.Share, Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
+			})
+		}
+	}
+	return positions
+}
+
+// reportOverlaps names the groups that have read a mirror topic here, and have offsets in it at the source.
+func (d *linkCoordinator) reportOverlaps(ctx context.Context, link *metadata.Link, f *Findings) {
+	if link.Groups != metadata.GroupsNone {
+		return
+	}
+	inUse, replaced, err := d.o.CompareOffsets(ctx, d.sourcePositions(d.o.Cluster.Image()))
+	if rpc.AllAre(err, rpc.ErrUnknownCall) { // COMPAT(0.8)
+		err = fmt.Errorf("upgrade all brokers first: %w", err)
+	}
+	if err != nil {
+		f.obstacle("", "The offsets of groups cannot be compared with the source's: %v", err)
+	}
+	if len(inUse) > 0 {
+		f.obstacle("", "%s", describeInUse(inUse))
+	}
+	if len(replaced) > 0 {
+		f.ReplacedOffsets = groupsAndTopics(replaced)
+		f.addProblem("", "The cutover will replace the offsets that groups have committed in mirror topics here with the source's: %s. %s", f.ReplacedOffsets, keepPositionHere)
+	}
+}
+
+const keepPositionHere = "To keep a group's position here instead, delete its offsets in that topic at the source."
+
+func describeInUse(positions []logstate.Position) string {
+	return fmt.Sprintf("Groups read mirror topics here without the source's offsets, and may have skipped records: %s. Stop their consumers here until "+
+		"the cutover has brought these offsets. For a share group, also run `gregor kafka-share-groups --delete-offsets` here. %s", groupsAndTopics(positions), keepPositionHere)
+}
+
+func groupsAndTopics(positions []logstate.Position) string {
+	names := map[string]bool{}
+	for _, p := range positions {
+		names[fmt.Sprintf("%q in %s", p.Group, p.Topic)] = true
+	}
+	return first(maxProblems, slices.Collect(maps.Keys(names)))
+}
 
 // adoptOffsets is the last step before a cutover becomes final, so that a cutover that fails leaves no outdated offsets behind.
 func (d *linkCoordinator) adoptOffsets(ctx context.Context, img *metadata.Image, r *reports) error {
@@ -19,24 +75,24 @@ func (d *linkCoordinator) adoptOffsets(ctx context.Context, img *metadata.Image,
 	if link.Groups != metadata.GroupsNone {
 		return nil
 	}
-	var positions []logstate.Position
-	for _, g := range d.sourceGroups {
-		for _, o := range g.Offsets {
-			t := img.Topic(o.Topic)
-			if !img.IsShadow(t) || t.Gone || !img.HasPartition(o.Topic, o.Partition) || o.Offset < 0 || strings.HasPrefix(g.Group, metadata.TrialPrefix) {
-				continue
-			}
-			s := r.mirrors[metadata.PartitionID{Topic: t.ID, Partition: o.Partition}]
-			// After a failover, the log and the offset are of different moments. A consumer that is out of range skips to the end.
-			if within := min(max(o.Offset, logStart(img, s)), s.End); link.Switch.Now && within != o.Offset {
-				o.Offset, o.LeaderEpoch = within, -1
-			}
-			positions = append(positions, logstate.Position{
-				Group: g.Group, Share: g.Share, Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
-			})
+	positions := d.sourcePositions(img)
+	for i, p := range positions {
+		s := r.mirrors[metadata.PartitionID{Topic: p.TopicID, Partition: p.Partition}]
+		// The offset may be older than the log's start, or after a failover newer than its end. A consumer that is out of range skips to the end.
+		if within := min(max(p.Offset, logStart(img, s)), s.End); within != p.Offset {
+			positions[i].Offset, positions[i].LeaderEpoch = within, -1
 		}
 	}
-	switch err := d.o.Adopt(ctx, positions); {
+	inUse, _, err := d.o.CompareOffsets(ctx, positions)
+	switch {
+	case len(inUse) > 0 && link.Switch.Now:
+		return errStop{errors.New(describeInUse(inUse))}
+	case len(inUse) > 0:
+		return errors.New(describeInUse(inUse))
+	case err == nil || rpc.AllAre(err, rpc.ErrUnknownCall): // COMPAT(0.8)
+		err = d.o.Adopt(ctx, positions)
+	}
+	switch {
 	case link.Switch.Now && rpc.AllAre(err, rpc.ErrUnknownCall): // a failover cannot wait for an upgrade. COMPAT(0.8)
 		d.log.Warn().Err(err).Msg("the cutover leaves the offsets of some groups behind")
 	case err != nil:

@@ -45,6 +45,8 @@ type Options struct {
 	Coordinators Coordinators
 	// Adopt gives groups their positions in the topics of a link with metadata.GroupsNone.
 	Adopt func(context.Context, []logstate.Position) error
+	// CompareOffsets returns the positions whose groups read from positions of their own, and those that would replace an offset.
+	CompareOffsets func(context.Context, []logstate.Position) (inUse, replaced []logstate.Position, err error)
 	// Ask sends a request to another broker's Service and returns the response.
 	Ask func(ctx context.Context, broker int32, q Question) (Answer, error)
 	// Dial connects to a source without TLS and SASL.

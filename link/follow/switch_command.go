@@ -196,6 +196,9 @@ func leftBehind(f *Findings, ignoredObstacles bool) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("The source's %s were NOT copied (%s). Add them here before you give up the source.", p.Name, p.Note))
 		}
 	}
+	if f.ReplacedOffsets != "" {
+		warnings = append(warnings, "The source's offsets have replaced those that groups had committed in mirror topics here: "+f.ReplacedOffsets+".")
+	}
 	if ignoredObstacles {
 		if f.UnmirroredTopics != "" {
 			warnings = append(warnings, "These topics have records at the source in partitions that were never copied: "+f.UnmirroredTopics+".")

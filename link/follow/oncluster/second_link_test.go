@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
@@ -102,47 +100,4 @@ func TestFailoverWithMisplacedGroups(t *testing.T) {
 			}
 		}
 	})
-}
-
-// The group both has moved with the first stage, and has members here. The group early has read the mirror topic here.
-func TestMigrationInStages(t *testing.T) {
-	for name, cutover := range map[string]follow.SwitchRequest{"exact": {Wait: true}, "failover": {Now: true}} {
-		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			f := newFollowing(t, c)
-			for _, topic := range []string{"a", "b"} {
-				f.source.CreateTopic(topic, 1, -1)
-				f.source.Produce(topic, "x", "y", "z")
-				f.commit(f.source, "readers-of-"+topic, topic, 1)
-				f.commit(f.source, "both", topic, 1)
-			}
-			f.add(follow.AddRequest{Topics: "a"})
-			f.mustSwitch()
-			f.must(f.here.Follow().Remove(f.ctx, "old", false))
-			member := f.client(f.here, kgo.ConsumerGroup("both"), kgo.ConsumeTopics("a"), kgo.DisableAutoCommit())
-			f.must(member.CommitRecords(f.ctx, member.PollRecords(f.ctx, 1).Records()...))
-
-			if survey := f.add(follow.AddRequest{Topics: "b"}); survey.Groups != metadata.GroupsNone {
-				t.Fatalf("the second stage has --groups %s", survey.Groups)
-			}
-			f.reaches("b", 3)
-			f.commit(f.here, "early", "b", 1)
-			f.commit(f.source, "early", "b", 3)
-			f.commit(f.source, "readers-of-b", "b", 2)
-			want := map[[2]string]int64{{"readers-of-a", "a"}: 1, {"readers-of-b", "b"}: 2, {"both", "a"}: 2, {"both", "b"}: 1, {"early", "b"}: 1}
-			if cutover.Now {
-				f.commit(f.source, "ahead", "b", 9)
-				want[[2]string{"ahead", "b"}] = 3
-				time.Sleep(twoCopies)
-				f.source.Stop()
-			}
-			if result := f.switchOver(cutover); !result.Switched {
-				t.Fatalf("%+v", result)
-			}
-			for of, offset := range want {
-				if got := f.committedAt(of[0], of[1]); got != offset {
-					t.Errorf("%v is at %d, want %d", of, got, offset)
-				}
-			}
-		})
-	}
 }

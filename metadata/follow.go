@@ -62,7 +62,7 @@ const (
 	GroupsByLog LinkGroups = "log"
 	// GroupsByOffsets copies only committed offsets.
 	GroupsByOffsets LinkGroups = "offsets"
-	// GroupsNone leaves groups and transactions running. The switch brings the source's offsets in the shadows in the shadows.
+	// GroupsNone leaves groups and transactions running. The switch brings the source's offsets in the shadows.
 	GroupsNone LinkGroups = "none"
 )
 

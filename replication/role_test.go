@@ -43,7 +43,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	b.env.holds.current.Store(nil)
 
 	l := b.leadership.Load()
-	l.wantedStart = 1
+	l.wantedStart, l.syncedTo = 1, 1
 	l.truncatedTo.Store(new(int64(1)))
 	l.directTo.Store(1)
 	for field, value := range reflect.ValueOf(l).Elem().Fields() {

@@ -54,6 +54,9 @@ type fetcher struct {
 	// forgotten left the session since the last request.
 	forgotten []PartitionID
 	inSession int
+	// reentered says that a mirror partition has left and entered the session between two requests. The source then sees no change,
+	// and would not repeat what it has said in a response that was dropped. So the next request begins a new session.
+	reentered bool
 	// wake buffers one signal: changed got an entry while the goroutine slept.
 	wake chan struct{}
 	// interrupt ends the exchange under way, interrupted tells that somebody did.
@@ -403,9 +406,14 @@ func (f *fetcher) sleep(ctx context.Context, d time.Duration) {
 // renew makes the next request begin a new session with all partitions. The id
 // of the old one goes along, so that the leader lets go of what it kept.
 func (f *fetcher) renew() {
-	f.epoch = 0
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.leaveSession()
+}
+
+// leaveSession is renew for a caller that holds mu.
+func (f *fetcher) leaveSession() {
+	f.epoch, f.reentered = 0, false
 	f.forgotten, f.inSession = f.forgotten[:0], 0
 	for _, n := range f.parts {
 		n.inSession = false
@@ -428,6 +436,10 @@ func (f *fetcher) prepare(ctx context.Context) (exchange context.Context, wait t
 	r := &f.req
 	wait = least(f.revive(time.Now()), f.holdBack())
 	wait = least(wait, f.compose(r))
+	if f.reentered {
+		f.leaveSession()
+		wait = least(wait, f.compose(r))
+	}
 	if f.inSession == 0 {
 		f.epoch = 0 // a session ends with its last partition
 		return nil, wait, false
@@ -463,6 +475,8 @@ func (f *fetcher) compose(r *FetchRequest) (wait time.Duration) {
 	for _, id := range f.forgotten {
 		if n := f.parts[id]; n == nil || !n.inSession {
 			r.Forgotten = append(r.Forgotten, id)
+		} else if f.cfg.kind == linkFetcher {
+			f.reentered = true
 		}
 	}
 	f.forgotten = f.forgotten[:0]

@@ -124,6 +124,7 @@ func Build(sources ...Source) (*Values, []Warning, error) {
 	}
 	b.old()
 	b.nodeID()
+	b.impliedTestDefaults()
 	b.impliedWriteCaching()
 	b.checkPlaceholders()
 	v := newValues(b.set)

@@ -13,6 +13,8 @@ var groupBounds = []struct{ key, min, max string }{
 	{"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
 	{"share.delivery.count.limit", "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
 	{"share.partition.max.record.locks", "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
+	{releaseBackoffKey, "", maxReleaseBackoffKey},
+	{releaseBackoffMaxKey, "", maxReleaseBackoffKey},
 	{"share.assignment.interval.ms", "group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms"},
 	{"streams.heartbeat.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"},
 	{"streams.session.timeout.ms", "group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"},
@@ -96,8 +98,11 @@ func (v *Values) groupValue(k *Key, overrides map[string]string) (Value, bool) {
 // groupDefault is the broker key that holds the default of a group's key, if there
 // is one.
 func groupDefault(name string) string {
-	if name == "streams.assignor.name" {
+	switch name {
+	case "streams.assignor.name":
 		return "group.streams.assignors"
+	case releaseBackoffMaxKey:
+		return maxReleaseBackoffKey
 	}
 	return "group." + name
 }

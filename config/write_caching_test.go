@@ -40,7 +40,7 @@ func TestWriteCachingFollowsOnlyTheNodesOwnLines(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c.volatile {
-				v.ImplyWriteCaching()
+				v.ImplyTestDefaults()
 			}
 			if err := v.SetDynamic(c.dynamic, nil); err != nil {
 				t.Fatal(err)

@@ -87,7 +87,11 @@ func (s *brokerState) storeAnnouncedRetention(img *Image, reg *regRecord) (chang
 	return changed
 }
 
-var newKeys = map[ConfigType][]string{ConfigTopic: {"write.caching", "delete.internal.topic.enable"}, ConfigBroker: {"log.write.caching"}}
+var newKeys = map[ConfigType][]string{
+	ConfigTopic:  {"write.caching", "delete.internal.topic.enable"},
+	ConfigBroker: {"log.write.caching", "group.share.release.backoff.mode", "group.share.release.backoff.ms", "group.share.max.release.backoff.ms"},
+	ConfigGroup:  {"share.release.backoff.mode", "share.release.backoff.ms", "share.release.backoff.max.ms"},
+}
 
 // newKeyProblem rejects a new or changed value of a setting that 0.8.0 lacks, while a node runs that release. Such a broker would ignore the
 // setting, and such a controller would reject every other change of the topic. Deleting the setting is always possible.
@@ -99,20 +103,43 @@ func (i *Image) newKeyProblem(of ConfigType, old, next map[string]string) string
 	if at < 0 {
 		return ""
 	}
-	key := newKeys[of][at]
-	const needed, problem = 9, "%s needs gregor 0.9.0 or later on all nodes. Upgrade node %d first"
+	const problem = "%s needs gregor 0.9.0 or later on all nodes. Upgrade node %d first"
+	switch id, standby, found := i.nodeToUpgrade(); {
+	case !found:
+		return ""
+	case standby:
+		return fmt.Sprintf(problem+", or unregister that controller if it no longer exists.", newKeys[of][at], id)
+	default:
+		return fmt.Sprintf(problem+".", newKeys[of][at], id)
+	}
+}
+
+// AwaitsUpgrade reports whether the cluster rejects a setting because a node runs 0.8.0.
+func (i *Image) AwaitsUpgrade(of ConfigType, key string) bool {
+	return slices.Contains(newKeys[of], key) && !i.IsUpgraded()
+}
+
+// IsUpgraded reports that no node runs 0.8.0.
+func (i *Image) IsUpgraded() bool {
+	_, _, found := i.nodeToUpgrade()
+	return !found
+}
+
+// nodeToUpgrade finds a node that runs 0.8.0. Of a standby controller only the registration is known, which outlasts the process.
+func (i *Image) nodeToUpgrade() (id int32, standby, found bool) {
+	const needed = 9
 	for _, b := range i.regs {
 		if b.liveRev != 0 && b.live.release() < needed {
-			return fmt.Sprintf(problem+".", key, b.id)
+			return b.id, false, true
 		}
 	}
 	if c := &i.controller; c.fence != 0 && c.record.release() < needed {
-		return fmt.Sprintf(problem+".", key, c.record.ID)
+		return c.record.ID, false, true
 	}
 	for _, c := range i.controllers {
 		if c.Release < needed && c.ID != i.ControllerID() {
-			return fmt.Sprintf(problem+", or unregister that controller if it no longer exists.", key, c.ID)
+			return c.ID, true, true
 		}
 	}
-	return ""
+	return 0, false, false
 }

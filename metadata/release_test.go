@@ -69,7 +69,7 @@ func TestControllerRegistersUntilItsReleaseIsStored(t *testing.T) {
 	}
 }
 
-func TestWriteCachingWaitsForTheUpgrade(t *testing.T) {
+func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
 	for name, c := range map[string]struct {
 		broker, active, standby int
 		want                    string
@@ -90,6 +90,14 @@ func TestWriteCachingWaitsForTheUpgrade(t *testing.T) {
 		set := ConfigAlteration{Resource: allBrokers(), Ops: []ConfigOp{{Key: "log.write.caching", Value: new("false")}}}
 		if got := AlterConfigs(img, &Env{}, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (c.want == "") || !strings.Contains(got.Message, c.want) {
 			t.Errorf("%s: %+v", name, got)
+		}
+		const mode = "share.release.backoff.mode"
+		set = ConfigAlteration{Resource: ConfigResource{Type: ConfigGroup, Name: "g"}, Ops: []ConfigOp{{Key: mode, Value: new("off")}}}
+		if got := AlterConfigs(img, &Env{}, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (c.want == "") || !strings.Contains(got.Message, c.want) {
+			t.Errorf("%s, for a group: %+v", name, got)
+		}
+		if upgraded := c.want == ""; img.IsUpgraded() != upgraded || img.AwaitsUpgrade(ConfigGroup, mode) == upgraded || img.AwaitsUpgrade(ConfigGroup, "old") {
+			t.Errorf("%s: upgraded is %t", name, img.IsUpgraded())
 		}
 		caching := map[string]string{"write.caching": "true"}
 		if got := img.newKeyProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {

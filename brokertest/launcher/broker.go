@@ -54,7 +54,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		return err
 	}
 	defer b.Ports.endStart()
-	values.ImplyWriteCaching()
+	values.ImplyTestDefaults()
 	o := node.Options{
 		Config: values, Log: b.Log, Version: c.version, Store: c.store, Shared: c.size > 1, Brokers: c.size, Faults: &c.Faults,
 		FS: vfs.Volatile{FS: vfs.OS{}}, FirstUsers: b.Users, Network: &b.Ports, ListenHTTP: b.Ports.Listen,

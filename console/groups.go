@@ -98,10 +98,6 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 			others[g.Coordinator] = append(others[g.Coordinator], g.Name)
 		}
 	}
-	var shareTopics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic
-	for _, t := range topics {
-		shareTopics = append(shareTopics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
-	}
 	found := map[string]map[partition]place{}
 	outstanding := len(groups)
 	add := func(group, topic string, id int32, at place) {
@@ -113,30 +109,21 @@ func (v *visit) fetchOffsets(groups []groupRow, topics []kmsg.OffsetFetchRequest
 		}
 		found[group][partition{topic, id}] = at
 	}
-	askAll(v, others, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[[]requests.Committed], error) {
-		return requests.CommittedOffsets(ctx, c, topics, ids...), nil
-	}, func(_ int32, results requests.Results[[]requests.Committed], _ error) {
+	collect := func(_ int32, results requests.Results[[]requests.Committed], _ error) {
 		for id, r := range results {
 			outstanding, err = outstanding-1, cmp.Or(err, r.Err)
 			for _, o := range r.Value {
 				err = cmp.Or(err, o.Err)
-				add(id, o.Topic, o.Partition, place{o.At, -1})
+				add(id, o.Topic, o.Partition, place{o.At, *cmp.Or(o.ShareLag, new(int64(-1)))})
 			}
 		}
-	})
-	askAll(v, shares, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[requests.ShareOffsets], error) {
-		return requests.OffsetsOfShareGroups(ctx, c, shareTopics, ids...), nil
-	}, func(_ int32, results requests.Results[requests.ShareOffsets], _ error) {
-		for id, r := range results {
-			outstanding, err = outstanding-1, cmp.Or(err, r.Err)
-			for _, t := range r.Value {
-				for _, p := range t.Partitions {
-					err = cmp.Or(err, failed(p.ErrorCode, nil))
-					add(id, t.Topic, p.Partition, place{p.StartOffset, p.Lag})
-				}
-			}
-		}
-	})
+	}
+	askAll(v, others, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[[]requests.Committed], error) {
+		return requests.CommittedOffsets(ctx, c, topics, ids...), nil
+	}, collect)
+	askAll(v, shares, func(ctx context.Context, c requests.Client, ids []string) (requests.Results[[]requests.Committed], error) {
+		return requests.OffsetsOfShareGroups(ctx, c, topics, ids...), nil
+	}, collect)
 	if outstanding > 0 {
 		err = cmp.Or(err, errors.New("The group’s offsets are unknown now."))
 	}

@@ -121,7 +121,7 @@ func (v *visit) countUnread(rows []groupRow) {
 			l.Span, l.Known = spans[l.partition]
 			l.Lag, l.HasLag = grouplag.Of(l.Offset, l.Span.Start, l.Span.End), l.Known
 			if l.ShareLag >= 0 {
-				l.Lag, l.HasLag = grouplag.Lag{Records: l.ShareLag}, true
+				l.Lag = l.Lag.OfShareGroup(l.ShareLag)
 			}
 			g.Lag.Add(l.Lag)
 			g.HasLag = g.HasLag || l.HasLag

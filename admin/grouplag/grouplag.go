@@ -18,6 +18,10 @@ func Of(committed, logStart, logEnd int64) Lag {
 	return Lag{Records: records, AtMost: committed < 0 && records > 0}
 }
 
+// OfShareGroup corrects the lag from a share group's start offset with the number of unfinished records that its coordinator reports.
+// That number still includes deleted records until a member fetches.
+func (l Lag) OfShareGroup(unfinished int64) Lag { return Lag{Records: min(l.Records, unfinished)} }
+
 // Add adds the lag of more partitions.
 func (l *Lag) Add(more Lag) {
 	l.Records += more.Records

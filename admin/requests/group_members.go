@@ -24,6 +24,8 @@ type Group struct {
 	Subscribed []string
 	// Subscribes says that the members, present or past, are consumers that get their partitions from the group.
 	Subscribes bool
+	// Share says that it is a share group.
+	Share bool
 	// Unreadable says that a member of a classic group has an assignment that is no consumer's.
 	Unreadable error
 }
@@ -122,7 +124,7 @@ func ofConsumerGroup(d *kmsg.ConsumerGroupDescribeResponseGroup) *Group {
 
 // OfShareGroup converts the description of a share group.
 func OfShareGroup(d *ShareGroup) *Group {
-	g := &Group{ID: d.GroupID, State: d.GroupState, Assignor: d.Assignor, Epoch: &d.GroupEpoch, Target: &d.AssignmentEpoch}
+	g := &Group{ID: d.GroupID, State: d.GroupState, Assignor: d.Assignor, Epoch: &d.GroupEpoch, Target: &d.AssignmentEpoch, Share: true}
 	read := func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) (string, []int32) {
 		return t.Topic, t.Partitions
 	}

@@ -15,8 +15,6 @@ type (
 	ShareGroup = kmsg.ShareGroupDescribeResponseGroup
 	// StreamsGroup is what the coordinator says about a Streams group (KIP-1071).
 	StreamsGroup = kmsg.StreamsGroupDescribeResponseGroup
-	// ShareOffsets are the offsets of a share group, by topic. Single partitions may have errors of their own.
-	ShareOffsets = []kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 )
 
 // GroupFilter selects groups. An empty list matches all.
@@ -73,23 +71,6 @@ func DescribeStreamsGroups(ctx context.Context, c Client, withTopology bool, ids
 		func(_ int32, resp *kmsg.StreamsGroupDescribeResponse, into Results[*StreamsGroup]) {
 			for _, g := range resp.Groups {
 				into[g.Group] = Result[*StreamsGroup]{&g, result(c, g.ErrorCode, g.ErrorMessage)}
-			}
-		})
-}
-
-// OffsetsOfShareGroups asks for some topics, or with nil for all.
-func OffsetsOfShareGroups(ctx context.Context, c Client, topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, ids ...string) Results[ShareOffsets] {
-	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1}
-	for _, id := range ids {
-		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id, Topics: topics})
-	}
-	return askCoordinators(ctx, c, req,
-		func(req *kmsg.DescribeShareGroupOffsetsRequest) []string {
-			return namesOf(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
-		},
-		func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse, into Results[ShareOffsets]) {
-			for _, g := range resp.Groups {
-				into[g.GroupID] = Result[ShareOffsets]{g.Topics, result(c, g.ErrorCode, g.ErrorMessage)}
 			}
 		})
 }

@@ -97,7 +97,10 @@ type Committed struct {
 	protocol.TopicPartition
 	At          int64
 	LeaderEpoch int32
-	Err         error
+	// ShareLag is the number of records that a share group has not finished. At is then the start offset, after which records may be
+	// finished too. ShareLag is nil for other groups, and if the coordinator does not know it.
+	ShareLag *int64
+	Err      error
 }
 
 // CommittedOffsets has a result for each group other than a share group. It asks for some topics, or with nil for all.
@@ -118,10 +121,45 @@ func CommittedOffsets(ctx context.Context, c Client, topics []kmsg.OffsetFetchRe
 				for _, t := range g.Topics {
 					for _, p := range t.Partitions {
 						in := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-						offsets = append(offsets, Committed{in, p.Offset, p.LeaderEpoch, result(c, p.ErrorCode, nil)})
+						offsets = append(offsets, Committed{TopicPartition: in, At: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: result(c, p.ErrorCode, nil)})
 					}
 				}
 				into[g.Group] = Result[[]Committed]{offsets, result(c, g.ErrorCode, nil)}
 			}
 		})
+}
+
+// OffsetsOfShareGroups is CommittedOffsets for share groups.
+func OffsetsOfShareGroups(ctx context.Context, c Client, topics []kmsg.OffsetFetchRequestGroupTopic, ids ...string) Results[[]Committed] {
+	var asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+	for _, t := range topics {
+		asked = append(asked, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1}
+	for _, id := range ids {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: id, Topics: asked})
+	}
+	return askCoordinators(ctx, c, req,
+		func(req *kmsg.DescribeShareGroupOffsetsRequest) []string {
+			return namesOf(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+		},
+		func(_ int32, resp *kmsg.DescribeShareGroupOffsetsResponse, into Results[[]Committed]) {
+			for _, g := range resp.Groups {
+				into[g.GroupID] = Result[[]Committed]{shareOffsetsIn(c, g.Topics), result(c, g.ErrorCode, g.ErrorMessage)}
+			}
+		})
+}
+
+func shareOffsetsIn(c Client, topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) (offsets []Committed) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			in := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			o := Committed{TopicPartition: in, At: p.StartOffset, LeaderEpoch: p.LeaderEpoch, Err: result(c, p.ErrorCode, p.ErrorMessage)}
+			if p.Lag >= 0 {
+				o.ShareLag = &p.Lag
+			}
+			offsets = append(offsets, o)
+		}
+	}
+	return offsets
 }

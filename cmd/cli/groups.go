@@ -149,9 +149,12 @@ func (a *Admin) Committed(ctx context.Context, id string) (map[TopicPartition]re
 
 // CommittedOfGroups is Committed for many groups. It has a result for each id.
 func (a *Admin) CommittedOfGroups(ctx context.Context, ids []string) requests.Results[map[TopicPartition]requests.Committed] {
-	fetched := askInChunks(ids, groupsPerRequest, func(chunk []string) requests.Results[[]requests.Committed] {
+	return byPartition(askInChunks(ids, groupsPerRequest, func(chunk []string) requests.Results[[]requests.Committed] {
 		return requests.CommittedOffsets(ctx, a, nil, chunk...)
-	})
+	}))
+}
+
+func byPartition(fetched requests.Results[[]requests.Committed]) requests.Results[map[TopicPartition]requests.Committed] {
 	out := requests.Results[map[TopicPartition]requests.Committed]{}
 	for id, r := range fetched {
 		offsets, err := committedIn(r)
@@ -174,20 +177,4 @@ func committedIn(r requests.Result[[]requests.Committed]) (map[TopicPartition]re
 		}
 	}
 	return out, nil
-}
-
-// PrepareLag fetches the groups' committed offsets, and lets OffsetsAt ask once for the partitions of all
-// groups. The ends of the partitions are read later than the offsets, so no lag is negative.
-func (a *Admin) PrepareLag(ctx context.Context, groups []*Group) requests.Results[map[TopicPartition]requests.Committed] {
-	var ids []string
-	var partitions []TopicPartition
-	for _, g := range groups {
-		ids, partitions = append(ids, g.ID), append(partitions, g.Partitions()...)
-	}
-	committed := a.CommittedOfGroups(ctx, ids)
-	for _, r := range committed {
-		partitions = slices.AppendSeq(partitions, maps.Keys(r.Value))
-	}
-	a.Remember(partitions)
-	return committed
 }

@@ -17,8 +17,8 @@ func (a *Admin) DescribeShareGroups(ctx context.Context, ids []string) requests.
 }
 
 // OffsetsOfShareGroups has a result for each id.
-func (a *Admin) OffsetsOfShareGroups(ctx context.Context, ids []string) requests.Results[requests.ShareOffsets] {
-	return askInChunks(ids, shareOffsetsPerRequest, func(chunk []string) requests.Results[requests.ShareOffsets] {
+func (a *Admin) OffsetsOfShareGroups(ctx context.Context, ids []string) requests.Results[[]requests.Committed] {
+	return askInChunks(ids, shareOffsetsPerRequest, func(chunk []string) requests.Results[[]requests.Committed] {
 		return requests.OffsetsOfShareGroups(ctx, a, nil, chunk...)
 	})
 }

@@ -2,50 +2,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/admin/requests"
 )
-
-// ReadingGroups lists the groups that read topics, in order of their names.
-func (a *Admin) ReadingGroups(ctx context.Context) ([]kmsg.ListGroupsResponseGroup, error) {
-	groups, err := a.Groups(ctx, []string{"Classic", "Consumer", "Streams"}, nil)
-	return slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool {
-		return !requests.OfConsumers(g.ProtocolType) && g.GroupType != "streams"
-	}), err
-}
-
-// ReadingGroup describes a group that reads topics: one of consumers, or of a Kafka Streams
-// application.
-func (a *Admin) ReadingGroup(ctx context.Context, id string) (*Group, error) {
-	r := a.DescribeReadingGroups(ctx, []string{id})[id]
-	return r.Value, r.Err
-}
-
-// DescribeReadingGroups is ReadingGroup for many groups.
-func (a *Admin) DescribeReadingGroups(ctx context.Context, ids []string) requests.Results[*Group] {
-	groups := a.DescribeConsumerGroups(ctx, ids)
-	var others []string
-	for id, r := range groups {
-		if rejection := (*Error)(nil); errors.As(r.Err, &rejection) && rejection.Code == kerr.GroupIDNotFound.Code {
-			others = append(others, id)
-		}
-	}
-	coordinators := a.Coordinators(ctx, others)
-	for id, r := range a.DescribeStreamsGroups(ctx, others, false) {
-		if r.Err == nil {
-			groups[id] = requests.Result[*Group]{Value: &Group{requests.OfStreamsGroup(r.Value), coordinators[id]}}
-		}
-	}
-	return groups
-}
 
 // DescribeStreamsGroups has a result for each id. It waits for coordinators that are moving or loading.
 func (a *Admin) DescribeStreamsGroups(ctx context.Context, ids []string, withTopology bool) requests.Results[*requests.StreamsGroup] {

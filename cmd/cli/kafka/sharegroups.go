@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/outcome"
-	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
 	"github.com/gregor-broker/gregor/cmd/cli/internal/reset"
 )
@@ -85,13 +84,9 @@ func resetShareOffsets(ctx context.Context, c *call, admin *cli.Admin) error {
 	case len(g.Value.Members) > 0:
 		return c.quit("Share group '%s' is not empty.", id)
 	}
-	starts, err := sharePartitions(admin.OffsetsOfShareGroups(ctx, []string{id})[id])
+	current, err := sharePartitions(admin.OffsetsOfShareGroups(ctx, []string{id})[id])
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
-	}
-	current := map[cli.TopicPartition]requests.Committed{}
-	for tp, p := range starts {
-		current[tp] = requests.Committed{At: p.StartOffset}
 	}
 	offsets, err := c.newOffsets(ctx, admin, id, current)
 	c.warnOfSkippedGroups([]string{id})

@@ -15,17 +15,14 @@ import (
 )
 
 // sharePartitions are where a share group stands. With a partition's error it returns the others.
-func sharePartitions(offsets requests.Result[requests.ShareOffsets]) (map[cli.TopicPartition]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, error) {
-	out, err := map[cli.TopicPartition]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{}, offsets.Err
-	for _, t := range offsets.Value {
-		for _, p := range t.Partitions {
-			tp := topicPartition(t.Topic, p.Partition)
-			if rejection := cli.Refusal(p.ErrorCode, p.ErrorMessage); rejection != nil {
-				err = cmp.Or(err, cli.WithMessage(rejection, tp.String()+": "+rejection.Error()))
-				continue
-			}
-			out[tp] = p
+func sharePartitions(offsets requests.Result[[]requests.Committed]) (map[cli.TopicPartition]requests.Committed, error) {
+	out, err := map[cli.TopicPartition]requests.Committed{}, offsets.Err
+	for _, o := range offsets.Value {
+		if o.Err != nil {
+			err = cmp.Or(err, cli.WithMessage(o.Err, o.TopicPartition.String()+": "+o.Err.Error()))
+			continue
 		}
+		out[o.TopicPartition] = o
 	}
 	return out, err
 }
@@ -35,7 +32,7 @@ func describeShareGroups(ctx context.Context, c *call, admin *cli.Admin) error {
 	described := admin.DescribeShareGroups(ctx, ids)
 	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return described[id].Err != nil })
 	coordinators := c.coordinators(ctx, admin, found)
-	var offsets requests.Results[requests.ShareOffsets]
+	var offsets requests.Results[[]requests.Committed]
 	if c.given("members", "state") == 0 {
 		offsets = admin.OffsetsOfShareGroups(ctx, found)
 	}
@@ -69,7 +66,7 @@ func printShareGroup(c *call, g *kmsg.ShareGroupDescribeResponseGroup, coordinat
 	return nil
 }
 
-func printShareOffsets(c *call, id string, fetched requests.Result[requests.ShareOffsets]) error {
+func printShareOffsets(c *call, id string, fetched requests.Result[[]requests.Committed]) error {
 	offsets, err := sharePartitions(fetched)
 	if len(offsets) == 0 {
 		if err == nil {
@@ -79,8 +76,8 @@ func printShareOffsets(c *call, id string, fetched requests.Result[requests.Shar
 	}
 	t := newGrid(plainColumn("GROUP", 15), plainColumn("TOPIC", 15), plainColumn("PARTITION", 10), verboseColumn("LEADER-EPOCH", 13), plainColumn("START-OFFSET", 13), plainColumn("LAG", 0))
 	for _, tp := range partitionsIn(offsets) {
-		if p := offsets[tp]; p.StartOffset >= 0 {
-			t.add(id, tp.Topic, tp.Partition, numberOr(p.LeaderEpoch, "-"), p.StartOffset, numberOr(p.Lag, "-"))
+		if p := offsets[tp]; p.At >= 0 {
+			t.add(id, tp.Topic, tp.Partition, numberOr(p.LeaderEpoch, "-"), p.At, numberOr(*cmp.Or(p.ShareLag, new(int64(-1))), "-"))
 		} else {
 			t.add(id, tp.Topic, tp.Partition, "-", "-", "-")
 		}

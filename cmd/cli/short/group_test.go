@@ -1,8 +1,8 @@
 package short_test
 
 import (
-	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -48,29 +48,72 @@ func TestRequestsDoNotGrowWithGroups(t *testing.T) {
 	}
 }
 
-func TestGroupCommandsNameTheToolForShareGroups(t *testing.T) {
+func TestGroupCommandsForAShareGroup(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)
 	b.CreateTopic("jobs", 1)
-	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	must(t, b.Addr(), "a\nb\nc\nd\n", "produce jobs")
+	shows := func(line, pattern string) {
+		t.Helper()
+		if out := must(t, b.Addr(), "", line); !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("%s does not show %s:\n%s", line, pattern, out)
+		}
+	}
+	shows("group alter workers -c share.auto.offset.reset=earliest", `workers\s+share.auto.offset.reset\s+latest\s+earliest`)
+	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ClientID("worker"), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer member.Close()
-	// Records that were written before the member joined are not delivered.
-	for received := 0; received == 0; {
-		must(t, b.Addr(), "", "produce jobs one")
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		received = member.PollFetches(ctx).NumRecords()
-		cancel()
-	}
-	for _, line := range []string{"group describe workers", "group lag workers", "group reset workers --to start", "group reset workers --to start -t jobs"} {
-		if _, _, err := run(t, b.Addr(), "", line); err == nil || !strings.Contains(err.Error(), "workers is a share group: use gregor kafka-share-groups") {
-			t.Errorf("%s: %v", line, err)
+	for received := 0; received < 4; {
+		for _, r := range member.PollFetches(t.Context()).Records() {
+			if received++; r.Offset != 1 {
+				r.Ack(kgo.AckAccept)
+			}
 		}
 	}
-	if _, _, err := run(t, b.Addr(), "", "group lag nobody"); err == nil || strings.Contains(err.Error(), "share") {
-		t.Errorf("a group that does not exist: %v", err)
+	if err := member.FlushAcks(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	shows("group list", `workers\s+Stable\s+1\s+1\n`)
+	shows("group list -o json", `"share": ?true`)
+	shows("group lag", `workers\s+jobs\s+0\s+[01]\s+4\s+1\s`)
+	shows("group describe workers", `(?s)share group  share.auto.offset.reset=earliest\n.*worker\s.*jobs-0.*joined`)
+	if _, _, err := run(t, b.Addr(), "", "group reset workers --to start"); err == nil || !strings.Contains(err.Error(), "stop them first") {
+		t.Errorf("a reset of a group with a member: %v", err)
+	}
+	member.Close()
+	shows("group reset workers --to 2", `jobs\s+0\s+\d\s+2\n`)
+	shows("group lag workers", `workers\s+jobs\s+0\s+2\s+4\s+2\s`)
+	must(t, b.Addr(), "", "group delete workers")
+	if _, _, err := run(t, b.Addr(), "", "group lag workers"); err == nil {
+		t.Error("a deleted group has a lag")
+	}
+}
+
+func TestGroupAlter(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("orders", 1)
+	must(t, b.Addr(), "", "group reset billing --to start -t orders")
+	const key = "consumer.session.timeout.ms"
+	for _, step := range []struct{ line, prints, fails, setting string }{
+		{line: "billing -c " + key + "=50s --dry-run", prints: "50000"},
+		{line: "billing -c " + key + "=50s -o json", prints: `"group"`, setting: key + "=50000"},
+		{line: "billing -c " + key + "=1000d", fails: "billing: ", setting: key + "=50000"},
+		{line: "billing -c session=5", fails: "session", setting: key + "=50000"},
+		{line: "billing --delete-config session", fails: "the group has no setting session", setting: key + "=50000"},
+		{line: "billing", fails: "name a change", setting: key + "=50000"},
+		{line: "billing --delete-config " + key, prints: "(default)"},
+		{line: "biling -c " + key + "=50s", prints: "there is no group biling yet"},
+	} {
+		out, errOut, err := run(t, b.Addr(), "", "group alter "+step.line)
+		if (err != nil) != (step.fails != "") || !strings.Contains(fmt.Sprint(err), step.fails) || !strings.Contains(out+errOut, step.prints) {
+			t.Errorf("%s: %v\n%s%s", step.line, err, out, errOut)
+		}
+		if got := regexp.MustCompile(key + `=\d+`).FindString(must(t, b.Addr(), "", "group describe billing")); got != step.setting {
+			t.Errorf("after %s, the group has %q", step.line, got)
+		}
 	}
 }
 

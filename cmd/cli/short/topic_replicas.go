@@ -60,7 +60,7 @@ func (t *factorTask) run(names []string, dry bool) error {
 		fmt.Fprintln(t.session.Err, "these internal topics keep the default replication factor, which a drain lowers by itself:", text.OneLine(strings.Join(change.Kept, ", ")))
 	}
 	rows := t.rows(change)
-	if err := t.print(t.cmd.OutOrStdout(), rows, changesTable(rows)); err != nil || len(rows) == 0 {
+	if err := t.print(t.cmd.OutOrStdout(), rows, topicResource.changesTable(rows)); err != nil || len(rows) == 0 {
 		return err
 	}
 	t.explainChange(change)
@@ -82,16 +82,16 @@ func (t *factorTask) request() (*balance.FactorChange, error) {
 	return &change, nil
 }
 
-func (t *factorTask) rows(change *balance.FactorChange) []topicChange {
-	rows := []topicChange{}
+func (t *factorTask) rows(change *balance.FactorChange) []settingChange {
+	rows := []settingChange{}
 	for _, topic := range change.Topics {
-		rows = append(rows, topicChange{Topic: topic.Topic, Setting: "replicas", Old: strconv.Itoa(topic.Old), New: new(strconv.Itoa(t.Replicas))})
+		rows = append(rows, settingChange{Topic: topic.Topic, Setting: "replicas", Old: strconv.Itoa(topic.Old), New: new(strconv.Itoa(t.Replicas))})
 	}
 	return rows
 }
 
 func (t *factorTask) confirm(change *balance.FactorChange) error {
-	err := t.confirmChange(t.cmd.Context(), "Remove", text.Count(change.Removed, "replica"), changesTable(t.rows(change)))
+	err := t.confirmChange(t.cmd.Context(), "Remove", text.Count(change.Removed, "replica"), topicResource.changesTable(t.rows(change)))
 	t.AllowRemoval = err == nil
 	return err
 }

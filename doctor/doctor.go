@@ -37,6 +37,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/metadata/service"
+	"github.com/gregor-broker/gregor/metrics"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -69,15 +70,16 @@ type Broker struct {
 	// MayDescribeBrokerConfigs decides who sees the brokers' limits.
 	MayDescribeBrokerConfigs func(who auth.Requester) bool
 	// Quorum is nil unless several controllers embed etcd.
-	Quorum       handler.Quorum
-	Partitions   *replication.Manager
-	Groups       *runtime.Runtime[*group.Shard]
-	Transactions *runtime.Runtime[*txn.Shard]
-	GroupLog     *grouplog.Log
-	Incidents    *incident.Tally
-	Lag          lag.Meter
-	Census       func() *census.Report
-	Applications *applications.Service
+	Quorum        handler.Quorum
+	Partitions    *replication.Manager
+	Groups        *runtime.Runtime[*group.Shard]
+	Transactions  *runtime.Runtime[*txn.Shard]
+	GroupLog      *grouplog.Log
+	Incidents     *incident.Tally
+	Lag           lag.Meter
+	ShareProgress metrics.ShareProgress
+	Census        func() *census.Report
+	Applications  *applications.Service
 	// Metrics are read by metricRules.
 	Metrics        []prometheus.Collector
 	Balance        func(context.Context) (*balance.Status, error)

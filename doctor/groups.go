@@ -50,6 +50,9 @@ func (e *exam) checkGroups(ctx context.Context) {
 	if !complete || !allRosters {
 		e.unchecked("Some groups: their coordinator on broker %d is loading or does not respond.", e.NodeID)
 	}
+	if !e.ShareProgress.AddOffsets(ctx, progress) {
+		e.unchecked("The lag of some share groups of broker %d: their share coordinator is loading or does not respond.", e.NodeID)
+	}
 	rosterOf := map[string]group.Roster{}
 	for _, r := range rosters {
 		rosterOf[r.Group] = r

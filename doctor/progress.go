@@ -36,7 +36,7 @@ func (g *groupExam) checkProgress() {
 	const steadyRises = 3
 	growing := g.trend.Rises() >= steadyRises && lags[len(lags)-1] > lags[0]
 	// Consumers that assign their own partitions commit without being members.
-	assigns := g.now.Sub(g.trend.Moved) < stillLong && g.trend.Moved.Sub(departure.Time) > stillNoted
+	assigns := !g.IsShareGroup() && g.now.Sub(g.trend.Moved) < stillLong && g.trend.Moved.Sub(departure.Time) > stillNoted
 	stuck := slices.IndexFunc(g.behind, func(b backlog) bool { return b.still > stillNoted })
 	// A consumer that crashes at one record is often between two starts.
 	restarts := g.now.Sub(g.last(group.MemberJoined).Time) < stillNoted
@@ -61,6 +61,10 @@ func (g *groupExam) checkProgress() {
 
 func (g *groupExam) reportStuck(b backlog) {
 	still := min(b.still, g.activeFor())
+	if g.IsShareGroup() {
+		g.reportStuckShareGroup(b, still)
+		return
+	}
 	f := g.reportGroup(warningIf(g.hangs(b, still)), "group-stuck", []string{b.Topic}, "has been stuck at offset %d of %v for %v", b.Offset, b, rounded(still))
 	reason, page := "The consumer may fail at this record, hang, wait for an open transaction, or commit rarely.", "docs/consumer-groups.md#reset-offsets"
 	switch departure, repeats := g.restartsWithin(still); {
@@ -73,6 +77,13 @@ func (g *groupExam) reportStuck(b backlog) {
 	f.detail("The lag there is %d.%s %s", b.records, g.owner(b), reason).
 		cureBy("Read the consumer's log, and look at the record before you skip it ("+page+"). Run:",
 			command("consume", b.Topic, "-p", b.Partition, "--from", b.Offset, "-n 1"))
+}
+
+// reportStuckShareGroup names no record, because the offset of a share group only counts its finished records.
+func (g *groupExam) reportStuckShareGroup(b backlog, still time.Duration) {
+	g.reportGroup(warningIf(still > stillLong), "group-stuck", []string{b.Topic}, "has finished no record of %v for %v", b, rounded(still)).
+		detail("The lag there is %d. The members may hang, release their records again and again, or renew their locks.", b.records).
+		cureBy("Read the members' logs. To see the members, run:", command("group describe", g.Group))
 }
 
 // restartsWithin reports whether the consumers have restarted twice in a row in the recent past, and returns the last departure.
@@ -93,6 +104,8 @@ func (g *groupExam) reportBehind(topics []string, total int64) {
 	f := g.reportGroup(severity, "group-behind", topics, "reads more slowly than producers write: its lag has grown to %d", total).
 		detail("%v is %v behind.%s", worst, rounded(worst.age), g.owner(worst))
 	switch {
+	case g.IsShareGroup():
+		f.cure("Make the members faster, or run more of them. See docs/share-groups.md#inspecting-a-share-group")
 	case partitions > 1 && percent >= hotPercent:
 		f.cureBy(fmt.Sprintf("One of %d partitions has %d%% of the lag. Check its consumer, and look for a frequent key. Run:", partitions, percent),
 			command("consume", worst.Topic, "-p", worst.Partition, "--from", max(worst.Offset, worst.logStart), "-n 10 -o json"))

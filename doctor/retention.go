@@ -45,10 +45,13 @@ func (g *groupExam) checkRecentLoss() (found bool) {
 }
 
 func (g *groupExam) reportOvertaken(topic string, urgent bool) *finding {
-	return g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "was overtaken by retention in %s", topic).
-		ofKind(kindOvertaken).
-		cureBy("Raise the topic's retention. "+latestSkipsTheRest+" To read all partitions from their start, stop the consumers and run:",
-			command("group reset", g.Group, "--to start --topic="+topic))
+	f := g.reportGroup(warningIf(urgent && g.shouldRun()), "group-retention", []string{topic}, "was overtaken by retention in %s", topic).
+		ofKind(kindOvertaken)
+	if g.IsShareGroup() {
+		return f.cureBy("Raise the topic's retention. The group continues with the records that are left. To see the retention, run:", command("topic describe", topic))
+	}
+	return f.cureBy("Raise the topic's retention. "+latestSkipsTheRest+" To read all partitions from their start, stop the consumers and run:",
+		command("group reset", g.Group, "--to start --topic="+topic))
 }
 
 const latestSkipsTheRest = "With auto.offset.reset=latest, consumers also skip the records that are left."

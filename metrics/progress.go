@@ -11,7 +11,7 @@ import (
 
 // ProgressByShard yields the progress of all groups except the known ones. It copies the offsets of one shard at a time, and can
 // be iterated repeatedly. It gives up after a few shards have not responded, because a disk that hangs stops dozens of shards.
-func ProgressByShard(r *runtime.Runtime[*group.Shard], known []group.Progress) iter.Seq[[]group.Progress] {
+func ProgressByShard(r *runtime.Runtime[*group.Shard], shares ShareProgress, known []group.Progress) iter.Seq[[]group.Progress] {
 	const mostTimeouts = 3
 	isKnown := make(map[string]bool, len(known))
 	for _, g := range known {
@@ -21,7 +21,7 @@ func ProgressByShard(r *runtime.Runtime[*group.Shard], known []group.Progress) i
 	timeouts := 0
 	return func(yield func([]group.Progress) bool) {
 		for p := range r.Partitions() {
-			if timeouts == mostTimeouts {
+			if timeouts >= mostTimeouts {
 				return
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
@@ -30,7 +30,11 @@ func ProgressByShard(r *runtime.Runtime[*group.Shard], known []group.Progress) i
 			if errors.Is(err, context.DeadlineExceeded) {
 				timeouts++
 			}
-			if groups, ok := response.([]group.Progress); ok && !yield(groups) {
+			groups, ok := response.([]group.Progress)
+			if !shares.AddOffsets(context.Background(), groups) {
+				timeouts++
+			}
+			if ok && !yield(groups) {
 				return
 			}
 		}

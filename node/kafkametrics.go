@@ -26,10 +26,15 @@ func (n *Node) kafkaMetrics(o *Options, server *broker.Metrics) http.Handler {
 }
 
 // groupProgress tells how far the groups are that this broker coordinates, except the abandoned groups of large families.
-func (n *Node) groupProgress(context.Context) []group.Progress {
+func (n *Node) groupProgress(ctx context.Context) []group.Progress {
 	var all []group.Progress
 	metrics.AskShards(n.groups, group.ProgressOf(n.census.Report().Watches), func(of []group.Progress) { all = append(all, of...) })
+	n.shareProgress().AddOffsets(ctx, all)
 	return all
+}
+
+func (n *Node) shareProgress() metrics.ShareProgress {
+	return metrics.ShareProgress{Image: n.controller.Image, Summary: n.shares.Persister.Summary}
 }
 
 // unwatchedGroups yields the groups that groupProgress has left out.
@@ -37,7 +42,7 @@ func (n *Node) unwatchedGroups(watched []group.Progress) iter.Seq[[]group.Progre
 	if n.census.Report().WatchesAll() {
 		return func(func([]group.Progress) bool) {}
 	}
-	return metrics.ProgressByShard(n.groups, watched)
+	return metrics.ProgressByShard(n.groups, n.shareProgress(), watched)
 }
 
 func (n *Node) groupCounts() map[group.Kind]int {

@@ -17,13 +17,16 @@ import (
 // ShareOffsets responds with the partitions whose state is initialized, by topic, as a
 // map[metadata.ID][]int32.
 func (s *Shard) ShareOffsets(_ time.Time, t runtime.Ticket, id string) runtime.Result {
-	out := map[metadata.ID][]int32{}
+	return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: s.initializedShares(id)}}}
+}
+
+func (s *Shard) initializedShares(id string) (partitions map[metadata.ID][]int32) {
 	if g := s.share(id); g != nil {
 		for topic, ps := range g.partitions.made {
-			out[topic] = slices.Clone(ps.partitions)
+			put(&partitions, topic, slices.Clone(ps.partitions))
 		}
 	}
-	return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: out}}}
+	return partitions
 }
 
 // emptyShare finds a share group without members.

@@ -238,7 +238,7 @@ var layers = map[string]layer{
 	"metrics": {
 		ours: []string{
 			"broker/access", "broker/handler", "metadata/service",
-			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
+			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
 			"metadata", "replication", "replication/tier", "storage", "schema/rest",
 		},
 		third: []string{prometheus},

@@ -39,6 +39,7 @@ type TopicConfig struct {
 	LogAppendTime        bool // message.timestamp.type
 	TimestampBeforeMaxMs int64
 	TimestampAfterMaxMs  int64
+	DeliveryDelayMs      int64
 
 	LeaderThrottledReplicas   []string
 	FollowerThrottledReplicas []string
@@ -102,6 +103,7 @@ func (v *Values) Topic(overrides map[string]string) TopicConfig {
 		LogAppendTime:             get("message.timestamp.type").Raw == "LogAppendTime",
 		TimestampBeforeMaxMs:      num("message.timestamp.before.max.ms"),
 		TimestampAfterMaxMs:       num("message.timestamp.after.max.ms"),
+		DeliveryDelayMs:           num(DeliveryDelayKey),
 		LeaderThrottledReplicas:   get("leader.replication.throttled.replicas").list,
 		FollowerThrottledReplicas: get("follower.replication.throttled.replicas").list,
 		RemoteStorage:             get("remote.storage.enable").flag,
@@ -135,7 +137,7 @@ func (v *Values) topicValue(name string, overrides map[string]string) (Value, bo
 			return val, true
 		}
 	}
-	return v.topicDefault(k), false
+	return v.inherited(k, overrides), false
 }
 
 // MaxMessageBytes is Topic(overrides).MaxMessageBytes without the cost of resolving all other keys.

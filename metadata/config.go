@@ -21,6 +21,9 @@ type ConfigRules struct {
 	Validate func(r ConfigResource, configs map[string]string, changed []string) error
 	// ValidateChange checks a change of a topic's configs that Validate has accepted. It may be nil.
 	ValidateChange func(old, next map[string]string) error
+	// ValidateDelay is ValidateChange for delivery.delay.ms. A mirror topic is exempt, because it may take several changes of its
+	// source at once.
+	ValidateDelay func(old, next map[string]string) error
 	// IsList says whether APPEND and SUBTRACT apply to a key.
 	IsList func(t ConfigType, key string) bool
 	// Default returns the value of a key that was not set: what APPEND and
@@ -143,6 +146,10 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 			r.fail(kerr.PolicyViolation, problem)
 			return
 		}
+	}
+	if problem := img.delayProblem(env.Rules, a.Resource.Type, old, next); problem != "" {
+		r.fail(kerr.InvalidConfig, problem)
+		return
 	}
 	if problem := minISRProblem(img, a.Resource, a.Ops, next); problem != "" {
 		r.fail(kerr.InvalidConfig, problem)

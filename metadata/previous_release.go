@@ -88,7 +88,7 @@ func (s *brokerState) storeAnnouncedRetention(img *Image, reg *regRecord) (chang
 }
 
 var newKeys = map[ConfigType][]string{
-	ConfigTopic:  {"write.caching", "delete.internal.topic.enable"},
+	ConfigTopic:  {"write.caching", "delete.internal.topic.enable", deliveryDelayKey},
 	ConfigBroker: {"log.write.caching", "group.share.release.backoff.mode", "group.share.release.backoff.ms", "group.share.max.release.backoff.ms"},
 	ConfigGroup:  {"share.release.backoff.mode", "share.release.backoff.ms", "share.release.backoff.max.ms"},
 }

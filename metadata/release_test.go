@@ -99,6 +99,9 @@ func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
 		if upgraded := c.want == ""; img.IsUpgraded() != upgraded || img.AwaitsUpgrade(ConfigGroup, mode) == upgraded || img.AwaitsUpgrade(ConfigGroup, "old") {
 			t.Errorf("%s: upgraded is %t", name, img.IsUpgraded())
 		}
+		if got := img.newKeyProblem(ConfigTopic, nil, map[string]string{"delivery.delay.ms": "1"}); (got == "") != (c.want == "") {
+			t.Errorf("%s, for a delay: %q", name, got)
+		}
 		caching := map[string]string{"write.caching": "true"}
 		if got := img.newKeyProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {
 			t.Errorf("%s, for a topic: %q", name, got)

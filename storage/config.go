@@ -45,6 +45,8 @@ type LogConfig struct {
 	MaxCompactionLagMs   int64
 	MinCleanableRatio    float64
 	Remote               RemoteConfig
+	// DeliveryDelayMs keeps waiting records from retention. RetentionMs includes it.
+	DeliveryDelayMs int64
 	// Internal marks a topic of the coordinators, which keep writing while the directory is full.
 	Internal bool
 	// StrictSinceMs is a Unix time since which no leader of the partition has accepted a batch as Relaxed, or 0 if none is known.

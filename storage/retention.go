@@ -8,7 +8,8 @@ import (
 )
 
 // applyRetention deletes the oldest segments that have to go at now: below the log start always; by time and size if the
-// cleanup policy says delete. Nothing at or above the high watermark goes. It returns how many went.
+// cleanup policy says delete. Nothing at or above the high watermark goes, and no record that waits for its delivery. It
+// returns how many went.
 func (l *Log) applyRetention(now time.Time) (deleted int, err error) {
 	for examined := (*segment)(nil); ; {
 		n, unverified, err := l.deleteExpired(now)
@@ -109,11 +110,15 @@ func (l *Log) findExpired(now time.Time) (due expiry, err error) {
 // expired counts the oldest segments of a log that ends at logEnd that have to go, and says why. unverified is the next
 // segment, if it may have to go.
 func (l *Log) expired(segs []*segment, logEnd int64, now time.Time) (n int, reason string, unverified *segment, err error) {
-	cfg, hw := l.cfg.Load(), l.hw.Load()
-	excess := l.Size() - cfg.RetentionBytes
+	cfg := l.cfg.Load()
+	dueEnd, dueBytes, err := l.dueForRetention(cfg, now)
+	if err != nil {
+		return 0, "", nil, err
+	}
+	excess := dueBytes - cfg.RetentionBytes
 	for i, s := range segs {
 		end, size := segmentEnd(segs, i, logEnd), s.size.Load()
-		if end > hw || (i+1 == len(segs) && size == 0) {
+		if end > dueEnd || (i+1 == len(segs) && size == 0) {
 			break
 		}
 		switch {

@@ -25,6 +25,9 @@ func Rules(v *config.Values) metadata.ConfigRules {
 				if err := checkSchemaValidation(v, r.Name, configs); err != nil {
 					return err
 				}
+				if err := checkDeliveryDelay(v, r.Name, configs); err != nil {
+					return err
+				}
 				if err := checkTopicConfigs(v, configs); err != nil || !slices.Contains(changed, "bucket.replication.enable") {
 					return err
 				}
@@ -39,6 +42,7 @@ func Rules(v *config.Values) metadata.ConfigRules {
 			return nil
 		},
 		ValidateChange: func(old, next map[string]string) error { return config.CheckTieredChange(v.Topic(old), v.Topic(next)) },
+		ValidateDelay:  func(old, next map[string]string) error { return config.CheckDelayChange(v.Topic(old), v.Topic(next)) },
 		IsOwnBrokerKey: func(key string) bool {
 			k := config.BrokerKey(key)
 			return k != nil && k.Own
@@ -127,6 +131,17 @@ func checkSchemaValidation(v *config.Values, topic string, configs map[string]st
 		return fmt.Errorf("Schema validation is not allowed for the internal topic %s, whose records have no schema in the registry.", topic)
 	}
 	return nil
+}
+
+func checkDeliveryDelay(v *config.Values, topic string, configs map[string]string) error {
+	if _, set := configs[config.DeliveryDelayKey]; !set {
+		return nil
+	}
+	isInternal := metadata.IsInternal(topic) || topic == metadata.SchemasTopic
+	if isInternal && v.Topic(configs).DeliveryDelayMs > 0 {
+		return fmt.Errorf("%s is not allowed for the internal topic %s, whose records the brokers need at once.", config.DeliveryDelayKey, topic)
+	}
+	return v.CheckDeliveryDelay(configs)
 }
 
 func checkBucketReplication(v *config.Values, topic string, configs map[string]string) error {

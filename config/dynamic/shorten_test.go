@@ -14,12 +14,14 @@ import (
 
 // mayRemove is a model of the log. It reports for sample records whether retention or compaction may remove each of them.
 func mayRemove(c config.TopicConfig) (removable []bool) {
+	isLimited := c.Compact || c.Delete && (c.RetentionMs >= 0 || c.RetentionBytes >= 0)
 	for _, n := range []int64{0, 1, 2, 1 << 22, 1 << 27, 1 << 30, 1 << 41} { // between the values of the test and the defaults
 		removable = append(removable,
 			c.Delete && c.RetentionMs >= 0 && n > c.RetentionMs,       // a record of age n
 			c.Delete && c.RetentionBytes >= 0 && n > c.RetentionBytes, // a record that n bytes follow
 			c.Compact && n > c.MinCompactionLagMs,                     // an overwritten record of age n
 			c.Compact && n > c.DeleteRetentionMs,                      // a tombstone of age n
+			isLimited && n > c.DeliveryDelayMs,                        // a record that was appended n ms ago, and is beyond a limit
 		)
 	}
 	age := int64(1 << 41) // of a record that arrived a moment ago, with an ancient timestamp
@@ -58,6 +60,9 @@ func TestShortenRejectsExactlyTheChangesThatLoseRecords(t *testing.T) {
 					settings[key.Name] = rapid.SampledFrom(valid[key.Name]).Draw(t, key.Name)
 				}
 			}
+			if broker.CheckDeliveryDelay(settings) != nil {
+				delete(settings, config.DeliveryDelayKey)
+			}
 			return settings
 		}
 		old, other := draw(), draw()
@@ -68,7 +73,9 @@ func TestShortenRejectsExactlyTheChangesThatLoseRecords(t *testing.T) {
 			if value, set := other[key.Name]; set {
 				next[key.Name] = value
 			}
-			changes = append(changes, next)
+			if broker.CheckDeliveryDelay(next) == nil { // otherwise the change is rejected before any rule is asked
+				changes = append(changes, next)
+			}
 		}
 		before := mayRemove(broker.Topic(old))
 		for _, next := range changes {

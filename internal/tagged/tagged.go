@@ -14,6 +14,7 @@ const (
 	EarlierReceipts = 29_552
 	Relay           = 29_553
 	RecoveryEpoch   = 29_554
+	DueOffset       = 29_555
 )
 
 // Field is the use of a tag in one place of a message.
@@ -34,6 +35,7 @@ func Fields() []Field {
 		{"Fetch response partition", "compaction", Compaction},
 		{"Fetch request", "relay wish", Relay},
 		{"Fetch response", "relay ticket", Relay},
+		{"ListOffsets response partition", "due offset", DueOffset},
 		{"Produce request", "handed on", HandedOn},
 		{"AddPartitionsToTxn request", "topics since", TopicsSince},
 		{"WriteTxnMarkers request", "topics since", TopicsSince},

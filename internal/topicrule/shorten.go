@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 const (
@@ -13,6 +15,7 @@ const (
 	retentionMs       = "retention.ms"
 	deleteRetentionMs = "delete.retention.ms"
 	minCompactionLag  = "min.compaction.lag.ms"
+	deliveryDelay     = "delivery.delay.ms"
 
 	// TieredSetting deletes the records in the bucket when it is turned off.
 	TieredSetting = "remote.storage.enable"
@@ -46,6 +49,16 @@ func (v Values) has(key, element string) bool {
 	return slices.Contains(elements(value), element)
 }
 
+func (v Values) delayMs() int64 {
+	value, _ := v(deliveryDelay)
+	ms, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64) // without a number, there is no delay
+	return ms
+}
+
+func (v Values) hasAppendTime() bool {
+	return v.has(TimestampSetting, "logappendtime") || v.delayMs() > 0
+}
+
 // keepsByAge reports whether old keeps records for some time, and next removes records by their age.
 func keepsByAge(old, next Values) bool {
 	return slices.ContainsFunc([]bound{{"delete", retentionMs}, {"compact", minCompactionLag}}, func(b bound) bool {
@@ -66,8 +79,12 @@ func shorteningSetting(old, next Values) string {
 			return b.key
 		}
 	}
+	// Retention counts from the time at which a record is due.
+	if next.delayMs() < old.delayMs() && slices.ContainsFunc(bounds, func(b bound) bool { return b.of(next) < math.Inf(1) }) {
+		return deliveryDelay
+	}
 	// With the producers' timestamps, a record can be too old as soon as it arrives.
-	if old.has(TimestampSetting, "logappendtime") && !next.has(TimestampSetting, "logappendtime") && keepsByAge(old, next) {
+	if old.hasAppendTime() && !next.hasAppendTime() && keepsByAge(old, next) {
 		return TimestampSetting
 	}
 	return ""

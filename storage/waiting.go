@@ -1,0 +1,98 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"math"
+	"time"
+)
+
+// With delivery.delay.ms, a batch waits until the delay has passed since the append time in its header. A batch without an append
+// time never waits: it is a transaction's marker, or it was written before the topic had a delay, and its timestamp is only the
+// producer's claim.
+
+// fileTimeSlackMs is how far the modification time of a file may lie before its last write.
+const fileTimeSlackMs = 2000
+
+// FirstAppendedSince returns the first offset in [from, upTo) whose batch has an append time of ms or later, with that time. It reads
+// only indexes and batch headers.
+func (l *Log) FirstAppendedSince(ms, from, upTo int64) (TimestampOffset, bool, error) {
+	if err := l.dir.err(); err != nil {
+		return TimestampOffset{}, false, err
+	}
+	return l.lookUp(func() (TimestampOffset, bool, error) { return l.searchAppendTime(ms, from, upTo) })
+}
+
+func (l *Log) searchAppendTime(ms, from, upTo int64) (first TimestampOffset, found bool, err error) {
+	from = max(from, l.start.Load())
+	segs := *l.segs.Load()
+	for _, s := range segs[max(floorSegment(segs, from), 0):] {
+		if max(s.base, from) >= upTo {
+			break
+		}
+		if s.lastAppend() < ms-fileTimeSlackMs {
+			continue // whatever another broker's clock or a producer has put into its headers
+		}
+		latest, _, err := s.maxTimestamp()
+		if err == nil && latest >= ms {
+			first, found, err = l.searchAppendTimeIn(s, ms, from, upTo)
+		}
+		if err != nil || found {
+			return first, found, err
+		}
+	}
+	return TimestampOffset{}, false, nil
+}
+
+func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64) (first TimestampOffset, found bool, err error) {
+	h, err := s.acquire()
+	if err != nil {
+		return first, false, err
+	}
+	defer h.release()
+	s.touch()
+	v := l.view(s, from, math.MaxInt64)
+	if v.limit < 0 {
+		v.limit, v.segEnd = s.size.Load(), math.MaxInt64
+	}
+	r := newHeaderReader(h.file, v.limit)
+	defer r.free()
+	pos := v.start
+	if pos < 0 { // otherwise only the few batches that the tail remembers are left
+		var earlier int64
+		if earlier, err = s.seekTime(r, ms, v.segEnd); err == nil {
+			pos, err = s.seekWith(r, from)
+		}
+		if err != nil {
+			return first, false, err
+		}
+		pos = max(pos, earlier)
+	}
+	for {
+		b, size, err := r.header(pos)
+		switch {
+		case errors.Is(err, io.EOF) || err == nil && b.BaseOffset() >= upTo:
+			return first, false, nil
+		case err != nil:
+			return first, false, err
+		case b.LastOffset() >= from && b.LogAppendTime() && !b.IsControl() && b.MaxTimestamp() >= ms:
+			return TimestampOffset{Timestamp: b.MaxTimestamp(), Offset: max(b.BaseOffset(), from), LeaderEpoch: b.LeaderEpoch()}, true, nil
+		}
+		pos += size
+	}
+}
+
+// dueForRetention returns the offset that retention must not pass, and the size of the log as it counts for retention.bytes. Both
+// leave out the waiting records.
+func (l *Log) dueForRetention(cfg *LogConfig, now time.Time) (end, size int64, err error) {
+	end, size = l.hw.Load(), l.Size()
+	if cfg.DeliveryDelayMs == 0 {
+		return end, size, nil
+	}
+	waiting, found, err := l.FirstAppendedSince(now.UnixMilli()-cfg.DeliveryDelayMs, 0, end)
+	if err != nil || !found {
+		return end, size, err
+	}
+	waitingBytes, err := l.BytesFrom(waiting.Offset)
+	return waiting.Offset, size - waitingBytes, err
+}

@@ -271,29 +271,9 @@ func (p *Partition) ColdTime(offset int64) (ts int64, isCold bool, err error) {
 	return ts, true, err
 }
 
-// OnArrival calls fn whenever a read that was Pending is worth another try, until remove is called. fn must neither block nor call
-// the partition.
-func (p *Partition) OnArrival(fn func()) (remove func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.arrivals = append(p.arrivals, &fn)
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.arrivals = slices.DeleteFunc(p.arrivals, func(other *func()) bool { return other == &fn })
-	}
-}
-
 // arrived wakes the consumers of the partition. Followers never read cold records.
 func (p *Partition) arrived() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for n := p.watches; n != nil; n = n.next {
-		if n.bound != BoundLogEnd {
-			n.w.push(n, 0, true)
-		}
-	}
-	for _, fn := range p.arrivals {
-		(*fn)()
-	}
+	p.wakeConsumers()
 }

@@ -14,7 +14,7 @@ import (
 // This file is how a request waits for cold records. The cache gives its memory to whoever waits, so a request says that it does.
 
 // Pending is the error of a read that needs data from the bucket, or a sync. The work goes on without the caller, who must read again: after
-// Done is closed (see Await), when its Watch is ready, or when its function from OnArrival is called. A caller that does not know
+// Done is closed (see Await), when its Watch is ready, or when its function from OnReadable is called. A caller that does not know
 // Pending passes on the retriable error REQUEST_TIMED_OUT.
 type Pending struct {
 	// Done is closed when another try is worthwhile. That try may be Pending again.

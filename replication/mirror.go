@@ -106,6 +106,7 @@ func (l *leadership) beginOwnEpoch() {
 // end. The caller holds mu.
 func (p *Partition) announceSwitch() {
 	p.wakeAll()
+	p.tellReaders()
 	for _, l := range p.listeners {
 		l.fn(p.watermark.Load())
 	}

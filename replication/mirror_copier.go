@@ -64,7 +64,7 @@ type Copier struct {
 }
 
 // LinkClientPrefix begins the client id of a link's fetches, in every release. A link has only a consumer's permissions, and a source
-// that is gregor knows it by this prefix; see ReadOptions.BuildsLog.
+// that is gregor knows it by this prefix; see ReadOptions.BuildsLog and ReadOptions.OnlyDue.
 const LinkClientPrefix = "gregor-follow-"
 
 // NewCopier returns a copier that copies nothing before Route. connect leads to a broker of the source.

@@ -1,15 +1,23 @@
 package replication
 
+import "slices"
+
 // push makes ready all watches whose bound moved. from is the watermark of the last call. A watch
 // for which only the high watermark moved is made ready without bytes: its next response carries
 // the new one. The caller holds role and mu.
 func (p *Partition) push(from int64) {
 	g := &p.progress
 	g.reached(p.watermark.Load())
+	markMoved := p.watermark.Load() != from
+	delay := p.delay.Load()
+	if delay != nil {
+		p.pushDelayed(delay, from)
+	} else if markMoved {
+		p.tellReaders()
+	}
 	if p.watches == nil {
 		return
 	}
-	markMoved := p.watermark.Load() != from
 	// The size of records that this process did not append is unknown.
 	unmeasured := markMoved && from < g.unmeasured
 	stableMoved, stableLags := p.moveStable()
@@ -29,7 +37,7 @@ func (p *Partition) push(from int64) {
 				bytes, n.credited = g.visible-n.credited, g.visible
 			}
 		}
-		if bytes > 0 || moved || urgent || markMoved {
+		if (bytes > 0 || moved || urgent || markMoved) && (delay == nil || !n.onlyDue) {
 			n.w.push(n, bytes, urgent)
 		}
 	}
@@ -98,5 +106,44 @@ func (p *Partition) unwatch(n *Watch) {
 func (p *Partition) wakeAll() {
 	for n := p.watches; n != nil; n = n.next {
 		n.w.push(n, 0, true)
+	}
+}
+
+// wakeConsumers is wakeAll without the followers, and with the readers of OnReadable. The caller holds mu.
+func (p *Partition) wakeConsumers() {
+	for n := p.watches; n != nil; n = n.next {
+		if n.bound != BoundLogEnd {
+			n.w.push(n, 0, true)
+		}
+	}
+	p.tellReaders()
+}
+
+// hasConsumers says whether anybody waits for due records. The caller holds mu.
+func (p *Partition) hasConsumers() bool {
+	for n := p.watches; n != nil; n = n.next {
+		if n.onlyDue {
+			return true
+		}
+	}
+	return len(p.readers) > 0
+}
+
+// OnReadable calls fn whenever a read with OnlyDue may return more than before, or a read that was Pending is worth another try, until
+// remove is called. fn must neither block nor call the partition, and a Read may call it.
+func (p *Partition) OnReadable(fn func()) (remove func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.readers = append(p.readers, &fn)
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.readers = slices.DeleteFunc(p.readers, func(other *func()) bool { return other == &fn })
+	}
+}
+
+func (p *Partition) tellReaders() {
+	for _, fn := range p.readers {
+		(*fn)()
 	}
 }

@@ -6,6 +6,7 @@ import "slices"
 func (p *Partition) adoptLogEnd() {
 	p.logEnd = p.log.Load().LogEndOffset()
 	p.progress.restart(p.logEnd)
+	p.delay.Load().truncated(p.logEnd)
 }
 
 // moved sets the high watermark and notifies the waiters for which something changed since the last

@@ -45,6 +45,9 @@ type ReadOptions struct {
 	// BuildsLog gives a consumer all batches, as a follower gets them. A mirror learns the sequences of producers from the empty batches
 	// that storage.Log.ReadForClients hides.
 	BuildsLog bool
+	// OnlyDue ends a consumer's read at the due offset, if the topic has delivery.delay.ms. The result then has that offset as its
+	// high watermark and last stable offset. Whoever copies or measures the log leaves it unset.
+	OnlyDue bool
 	// OldClient is for a client that may advance only by records; see storage.Log.ReadForOldClients.
 	OldClient bool
 	// NoEmptyPairs is for a client that may be segmentio/kafka-go; see storage.Log.ReadForClients.
@@ -109,6 +112,11 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return nothingRead(), errStoppedCopying
 	}
 	res := p.offsets(log, o.ReplicaID)
+	if o.OnlyDue {
+		if err := p.limitToDue(log, o.Offset, &res); err != nil {
+			return res, err
+		}
+	}
 	if res.Diverging, err = p.diverging(log, &o); err != nil || res.Diverging != nil {
 		return res, err
 	}

@@ -319,6 +319,7 @@ func (p *Partition) fail(why error) {
 	if l := p.leadership.Load(); l != nil {
 		l.failWaiters(why)
 	}
+	p.delay.Load().stopTimer()
 	p.wakeAll()
 	p.tellRole()
 }

@@ -246,6 +246,9 @@ const (
 	BoundLastStable
 	// BoundLogEnd is what replicas see.
 	BoundLogEnd
+
+	// BoundOnlyDue is added to a consumer's bound in a call of Watch, if the consumer reads with OnlyDue.
+	BoundOnlyDue Bound = 1 << 6
 )
 
 // BoundOf is the bound for the replica id and isolation level of a request: a consumer is -1, the
@@ -272,6 +275,8 @@ type Watch struct {
 	p     *Partition
 	w     *Watcher
 	bound Bound
+	// onlyDue says that records that wait for their delay do not make the watch ready.
+	onlyDue bool
 
 	// Under p.mu: the partition's list, and how many of all bytes that ever came below the bound
 	// are already credited to the watcher.
@@ -392,7 +397,7 @@ func NewWatcher() *Watcher { return &Watcher{wake: make(chan struct{}, 1)} }
 // Watch links a new watch into the partition and makes it ready at once: what was appended before
 // it was linked is found by reading it, what is appended later pushes it.
 func (w *Watcher) Watch(p *Partition, bound Bound, owner any) *Watch {
-	n := &Watch{Owner: owner, p: p, w: w, bound: bound}
+	n := &Watch{Owner: owner, p: p, w: w, bound: bound &^ BoundOnlyDue, onlyDue: bound&BoundOnlyDue != 0}
 	p.watch(n)
 	w.Requeue(n)
 	return n

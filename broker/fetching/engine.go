@@ -57,6 +57,8 @@ type Origin struct {
 	Listener string
 	// IsLink says that the client is a link of another gregor cluster.
 	IsLink bool
+	// ReadsWaiting says that the client has asked for the records that wait for their delay, which a link gets in any case.
+	ReadsWaiting bool
 	// Ctx ends when the broker stops at once. Draining ends when it begins to shut down.
 	Ctx, Draining context.Context
 	// Polls limits the memory of requests that wait for records; nil for no limit.

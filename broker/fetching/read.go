@@ -98,7 +98,7 @@ func (f *Call) readPartition(e *entry, res *result) error {
 		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, LogStart: e.logStart, Turn: f.turn, Compaction: e.compaction,
 		OnlyLoaded: !f.cold.MayLoad(f.maxBytes - f.bytes), ColdTurn: f.from.ColdAsks.get(e.part).Turn(e.offset),
 		AllowFollower: f.req.Version >= 11, Rack: f.req.Rack, BuildsLog: f.from.IsLink, Wakeups: &f.wakeups,
-		OldClient: f.isOldClient(), NoEmptyPairs: f.req.Version <= kafkaGoVersion,
+		OnlyDue: f.onlyDue(), OldClient: f.isOldClient(), NoEmptyPairs: f.req.Version <= kafkaGoVersion,
 	})
 	if err != nil || f.coldErrors != nil {
 		err = f.noteCold(e, res, err)

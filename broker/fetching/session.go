@@ -279,8 +279,15 @@ func (s *session) update(f *Call) {
 
 // bound is what the request's reader may see.
 func (f *Call) bound() replication.Bound {
-	return replication.BoundOf(f.replicaID, f.req.IsolationLevel)
+	bound := replication.BoundOf(f.replicaID, f.req.IsolationLevel)
+	if f.onlyDue() {
+		bound |= replication.BoundOnlyDue
+	}
+	return bound
 }
+
+// onlyDue says that delivery.delay.ms applies to the request's reader.
+func (f *Call) onlyDue() bool { return f.replicaID < 0 && !f.from.IsLink && !f.from.ReadsWaiting }
 
 // rebind makes the session watch another bound: a client that changes its
 // isolation level, which none does between polls.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/fetching"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -41,6 +42,8 @@ import (
 //     more than it should (KIP-73).
 //   - A consumer that names its rack may be told to read from a replica there, and replicas that do
 //     not lead serve consumers up to the high watermark that they know (KIP-392).
+//   - With delivery.delay.ms, a consumer's read ends at the due offset, which the response reports as the high watermark. Links
+//     read on, as do clients that ask for it; see package delayed.
 //   - After the loss of another broker, one request of a consumer's session gets
 //     FETCH_SESSION_TOPIC_ID_ERROR, which makes the consumer refresh its metadata; see ConnInfo.StaleMetadata.
 //   - Records that only the bucket has are loaded meanwhile, and the other partitions wait only for records that the
@@ -53,6 +56,7 @@ func fetch(b *Broker, r *Request) (kmsg.Response, error) {
 	from := fetching.Origin{
 		Client: f, Ctx: r.Ctx, Draining: r.Draining, Listener: r.Conn.Listener, Polls: r.Polls, StaleMetadata: &r.Conn.StaleMetadata,
 		ColdAsks: &r.Conn.coldAsks, Meter: r.Conn.Meter, IsLink: strings.HasPrefix(r.Header.ClientID, replication.LinkClientPrefix),
+		ReadsWaiting: delayed.ReadsWaiting(r.Header.ClientID),
 	}
 	return b.fetches.Serve(&f.call, from), nil
 }

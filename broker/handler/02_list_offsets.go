@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
@@ -24,6 +25,8 @@ import (
 //     v5 OFFSET_NOT_AVAILABLE, which v4 and older read as
 //     LEADER_NOT_AVAILABLE (KIP-207), v6 is flexible, v10 brought the timeout
 //     for lookups in the bucket. Those of one request run at the same time.
+//   - The end includes the records that wait for delivery.delay.ms. The due offset can go back, and consumers would then
+//     take their position for out of range. A tagged field has the due offset; see package delayed.
 //   - A partition that is asked for twice is answered once, with
 //     INVALID_REQUEST.
 func listOffsets(b *Broker, r *Request) (kmsg.Response, error) {
@@ -41,7 +44,7 @@ func listOffsets(b *Broker, r *Request) (kmsg.Response, error) {
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			tp := storage.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-			var found replication.ListedOffset
+			var found listedOffset
 			var err error
 			switch asked[tp] {
 			case 0:
@@ -89,24 +92,35 @@ func lowestTimestamp(version int16) int64 {
 	}
 }
 
-func (b *Broker) listOffset(req *kmsg.ListOffsetsRequest, tp storage.TopicPartition, q kmsg.ListOffsetsRequestTopicPartition) (replication.ListedOffset, error) {
+// listedOffset has a due offset if it is the end of a partition with a delay.
+type listedOffset struct {
+	replication.ListedOffset
+	hasDue bool
+	due    int64
+}
+
+func (b *Broker) listOffset(req *kmsg.ListOffsetsRequest, tp storage.TopicPartition, q kmsg.ListOffsetsRequestTopicPartition) (found listedOffset, _ error) {
 	switch {
 	case q.Timestamp < lowestTimestamp(req.Version):
-		return replication.ListedOffset{}, kerr.UnsupportedVersion
+		return found, kerr.UnsupportedVersion
 	case req.IsolationLevel != 0 && req.IsolationLevel != 1:
-		return replication.ListedOffset{}, kerr.UnknownServerError // as Kafka answers it
+		return found, kerr.UnknownServerError // as Kafka answers it
 	}
 	p, err := b.Partitions.Partition(tp.Topic, tp.Partition)
 	if err != nil {
-		return replication.ListedOffset{}, err
+		return found, err
 	}
-	found, err := p.ListOffset(q.Timestamp, replication.ListOptions{
+	found.ListedOffset, err = p.ListOffset(q.Timestamp, replication.ListOptions{
 		ReplicaID: req.ReplicaID, Isolation: req.IsolationLevel, CurrentLeaderEpoch: q.CurrentLeaderEpoch,
 	})
+	if err == nil && q.Timestamp == replication.TimestampLatest && p.DeliveryDelay() > 0 {
+		due, unknown := p.DueOffset()
+		found.hasDue, found.due = unknown == nil, min(due, found.Offset) // a damaged batch must not keep a consumer from skipping it
+	}
 	return found, errorForVersion(kmsg.ListOffsets, req.Version, err)
 }
 
-func listedPartition(version int16, partition int32, found replication.ListedOffset, err error) kmsg.ListOffsetsResponseTopicPartition {
+func listedPartition(version int16, partition int32, found listedOffset, err error) kmsg.ListOffsetsResponseTopicPartition {
 	rp := kmsg.NewListOffsetsResponseTopicPartition()
 	rp.Partition = partition
 	rp.ErrorCode = protocol.Code(err)
@@ -115,6 +129,9 @@ func listedPartition(version int16, partition int32, found replication.ListedOff
 		rp.Timestamp, rp.Offset = found.Timestamp, found.Offset
 		if version >= 4 {
 			rp.LeaderEpoch = found.LeaderEpoch
+		}
+		if found.hasDue {
+			delayed.SetDueOffset(&rp, found.due)
 		}
 	}
 	return rp

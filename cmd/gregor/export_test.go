@@ -109,6 +109,22 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 	}
 }
 
+func TestExportWarnsOfWaitingRecords(t *testing.T) {
+	t.Parallel()
+	dir := storedNode(t, "testdata/format-1-stopped.tar.gz")
+	p := start(t, dir, nil, "server.properties")
+	if out, said, code := run(t, dir, nil, "topic", "create", "orders.retry", "-c", "delivery.delay.ms=5m", "-b", p.addr); code != 0 {
+		t.Fatal(out, said)
+	}
+	p.stop()
+	out, said, code := run(t, dir, nil, "export", "server.properties")
+	for _, want := range []string{`delivery.delay.ms (topic "orders.retry")`, "waiting records of the topic orders.retry at once", "300000 ms"} {
+		if code != 0 || !strings.Contains(out, want) {
+			t.Errorf("no %q in %s%s", want, out, said)
+		}
+	}
+}
+
 func TestWriteCachingBetweenGregorAndKafka(t *testing.T) {
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "log.flush.interval.messages=9223372036854775807")

@@ -204,6 +204,7 @@ var layers = map[string]layer{
 	"internal/loglimit":      {third: []string{zerolog}},
 	"internal/rpc":           {third: []string{kerr, xsys}},
 	"internal/compaction":    {ours: []string{"internal/tagged"}},
+	"internal/delayed":       {ours: []string{"internal/tagged"}, third: []string{kmsg}},
 	"internal/tagged":        {},
 	"internal/uploadbody":    {},
 	"admin/aclcheck":         {third: []string{kmsg}},
@@ -334,7 +335,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/family", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}
+var pure = []string{"auth", "internal/compaction", "internal/delayed", "internal/family", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

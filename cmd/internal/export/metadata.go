@@ -32,6 +32,9 @@ func (p *plan) convertConfigs() {
 		p.convertConfig(metadata.ConfigResource{Type: metadata.ConfigTopic, Name: t.Name}, "topic", func(name string) bool {
 			return properties.LeavesOut(config.TopicKey(name))
 		})
+		if t.DeliveryDelayMs() > 0 {
+			p.warnOfDelay(t)
+		}
 	}
 	for _, r := range p.img.ConfigResources(metadata.ConfigBroker) {
 		p.convertConfig(r, "broker", func(name string) bool {
@@ -46,6 +49,11 @@ func (p *plan) convertConfigs() {
 	for _, r := range p.img.ConfigResources(metadata.ConfigClientMetrics) {
 		p.state.Configs[r] = p.img.Config(r)
 	}
+}
+
+func (p *plan) warnOfDelay(t *metadata.Topic) {
+	p.warn("Kafka has no %s, so it delivers the waiting records of the topic %s at once, and all new records too. Its retention counts from "+
+		"the append, so make sure that retention.ms is longer than the delay of %d ms.", config.DeliveryDelayKey, t.Name, t.DeliveryDelayMs())
 }
 
 func (p *plan) convertConfig(r metadata.ConfigResource, kind string, leavesOut func(name string) bool) {

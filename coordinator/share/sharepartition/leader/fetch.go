@@ -192,7 +192,7 @@ func (p *partition) readLog(o replication.ReadOptions, cold *replication.ColdWai
 func (p *partition) readOptions(from int64, most int, committed bool) replication.ReadOptions {
 	o := replication.ReadOptions{
 		Offset: from, MaxBytes: most, MinOneBatch: true, CurrentLeaderEpoch: p.epoch.Load(),
-		LastFetchedEpoch: replication.NoEpoch, ReplicaID: -1, BrokerEpoch: replication.Unknown,
+		LastFetchedEpoch: replication.NoEpoch, ReplicaID: -1, BrokerEpoch: replication.Unknown, OnlyDue: true,
 	}
 	if committed {
 		o.Isolation = 1

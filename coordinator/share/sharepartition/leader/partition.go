@@ -206,11 +206,7 @@ func (p *partition) read() error {
 		return err
 	}
 	p.window, p.stateEpoch, p.registeredEpoch, p.savedProgress = window, state.StateEpoch, epoch, stored
-	ignoreWatermark, ignoreArrivals := p.log.OnHighWatermark(func(int64) { p.wake() }), p.log.OnArrival(p.wake)
-	p.unlisten = func() {
-		ignoreWatermark()
-		ignoreArrivals()
-	}
+	p.unlisten = p.log.OnReadable(p.wake)
 	if state.Start == sharepartition.Unknown {
 		// At once: a new leader would choose another offset, and what came between would be
 		// lost to the group.
@@ -231,6 +227,10 @@ func (p *partition) firstOffset(ctx context.Context) (int64, error) {
 			offset, err = p.resetOffset(now)
 			return err
 		})
+		if err == nil && p.log.DeliveryDelay() > 0 { // the group must not skip the records that wait
+			due, err := p.log.DueOffset()
+			return min(offset, due), err
+		}
 		if !errors.Is(err, kerr.OffsetNotAvailable) {
 			return offset, err
 		}

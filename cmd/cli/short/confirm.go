@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
@@ -30,6 +32,18 @@ func (f *flags) confirmChange(ctx context.Context, verb, objects string, details
 		return errors.New("nothing was changed")
 	}
 	return nil
+}
+
+// confirmOnTerminal is confirmChange for the commands that scripts run without --yes.
+func (f *flags) confirmOnTerminal(ctx context.Context, verb, objects string, details *table) error {
+	if !f.session.Interactive() {
+		return nil
+	}
+	return f.confirmChange(ctx, verb, objects, details)
+}
+
+func addYesFlag(cmd *cobra.Command, confirmed *bool) {
+	cmd.Flags().BoolVarP(confirmed, "yes", "y", false, "do not ask for confirmation")
 }
 
 func (f *flags) noteDryRun() { fmt.Fprintln(f.session.Err, "dry run: nothing was changed") }

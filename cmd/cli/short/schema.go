@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,10 +17,10 @@ import (
 )
 
 func newSchema(f *flags) *cobra.Command {
-	cmd := &cobra.Command{Use: "schema", Short: "List, print, check and register schemas", SuggestFor: []string{"registry", "subject"}, Args: oneOf, RunE: help}
+	cmd := &cobra.Command{Use: "schema", Short: "List, print, check, register and delete schemas, and set their compatibility", SuggestFor: []string{"registry", "subject"}, Args: oneOf, RunE: help}
 	f.needsOnlyRegistry = true
 	r := addRegistryFlag(f, cmd)
-	cmd.AddCommand(newSchemaList(r), newSchemaGet(r), newSchemaCheck(r), newSchemaRegister(r))
+	cmd.AddCommand(newSchemaList(r), newSchemaGet(r), newSchemaCheck(r), newSchemaRegister(r), newSchemaCompatibility(r), newSchemaDelete(r))
 	for _, sub := range cmd.Commands() {
 		sub.ValidArgsFunction = r.completeSubject
 	}
@@ -179,12 +180,17 @@ func (r *registryFlag) check(ctx context.Context, registry *schemas.Registry, ou
 
 func newSchemaRegister(r *registryFlag) *cobra.Command {
 	var file schemaFile
-	return file.addFlags(&cobra.Command{
+	var importPaths []string
+	cmd := file.addFlags(&cobra.Command{
 		Use: "register SUBJECT FILE", SuggestFor: []string{"add", "create"}, Args: cobra.ExactArgs(2),
 		Short: "Register a schema as the next version of a subject, unless the subject has it already",
 		Example: `  gregor schema register orders-value order.avsc
+  gregor schema register payments-value payment.proto -I protos
   gregor schema register payments-value payment.proto --reference shop/money.proto=money`,
 		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
+			if importPaths != nil {
+				return r.registerWithImports(ctx, registry, out, args[0], args[1], importPaths)
+			}
 			s, err := file.read(ctx, registry, args[0], args[1])
 			if err != nil {
 				return err
@@ -197,6 +203,22 @@ func newSchemaRegister(r *registryFlag) *cobra.Command {
 			return r.print(out, rows[0], lines)
 		}),
 	})
+	cmd.Flags().StringArrayVarP(&importPaths, "proto-path", "I", nil, "a directory with the imports of a .proto file, which are then registered too; may be repeated")
+	cmd.MarkFlagsMutuallyExclusive("proto-path", "reference")
+	return cmd
+}
+
+// registerWithImports also prints the imports that were registered before an error.
+func (r *registryFlag) registerWithImports(ctx context.Context, registry *schemas.Registry, out io.Writer, subject, path string, importPaths []string) error {
+	if filepath.Ext(path) != ".proto" {
+		return errors.New("-I is for a .proto file; for Avro and JSON Schema, register the other schemas first, and add --reference NAME=SUBJECT")
+	}
+	registered, err := registry.RegisterWithImports(ctx, subject, path, importPaths)
+	if len(registered) == 0 {
+		return err
+	}
+	rows, lines := schemaRows(registered...)
+	return errors.Join(err, r.print(out, rows, lines))
 }
 
 // schemaFile has the flags that go with the file of a schema.

@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -39,25 +38,39 @@ type Messages map[string]*Message
 func LoadProto(files, importPaths []string) (Messages, error) {
 	messages := Messages{}
 	for _, file := range files {
-		file = findProto(file, importPaths)
-		loader := &protoLoader{directories: append(slices.Clone(importPaths), filepath.Dir(file), "."), seen: map[string]bool{}}
-		text, err := loader.read(file)
+		compiled, err := compileProto(file, importPaths)
 		if err != nil {
 			return nil, err
 		}
-		parsed, err := protobuf.Format{}.Parse(text, loader.imports)
-		if err != nil && loader.missing != "" {
-			err = fmt.Errorf("%w; name the directory that has %s with -I", err, loader.missing)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		schema := parsed.(protoSchema)
-		for _, name := range schema.Messages() {
-			messages[name] = &Message{schema, filepath.Base(file), name}
+		for _, name := range compiled.schema.Messages() {
+			messages[name] = &Message{compiled.schema, filepath.Base(file), name}
 		}
 	}
 	return messages, nil
+}
+
+// compiledProto is a file with all that it imports. Each import stands after its own imports.
+type compiledProto struct {
+	text    string
+	imports []registry.Reference
+	schema  protoSchema
+}
+
+func compileProto(file string, importPaths []string) (compiledProto, error) {
+	file = findProto(file, importPaths)
+	loader := &protoLoader{directories: append(slices.Clone(importPaths), filepath.Dir(file), "."), seen: map[string]bool{}}
+	text, err := loader.read(file)
+	if err != nil {
+		return compiledProto{}, err
+	}
+	parsed, err := protobuf.Format{}.Parse(text, loader.imports)
+	if err != nil && loader.missing != "" {
+		err = fmt.Errorf("%w; name the directory that has %s with -I", err, loader.missing)
+	}
+	if err != nil {
+		return compiledProto{}, fmt.Errorf("%s: %w", file, err)
+	}
+	return compiledProto{text, loader.imports, parsed.(protoSchema)}, nil
 }
 
 func findProto(file string, importPaths []string) string {
@@ -126,16 +139,23 @@ func (l *protoLoader) read(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	scanned, _ := fastscan.Scan(path, bytes.NewReader(text)) // the compiler reports syntax errors
-	for _, imported := range scanned.Imports {
-		if !l.seen[imported.Path] {
-			l.seen[imported.Path] = true
-			if err := l.readImport(imported.Path); err != nil {
+	for _, name := range importsOf(string(text)) {
+		if !l.seen[name] {
+			l.seen[name] = true
+			if err := l.readImport(name); err != nil {
 				return "", err
 			}
 		}
 	}
 	return string(text), nil
+}
+
+func importsOf(text string) (names []string) {
+	scanned, _ := fastscan.Scan("", strings.NewReader(text)) // the compiler reports syntax errors
+	for _, imported := range scanned.Imports {
+		names = append(names, imported.Path)
+	}
+	return names
 }
 
 func (l *protoLoader) readImport(name string) error {

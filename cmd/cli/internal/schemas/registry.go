@@ -34,14 +34,7 @@ func (r *Registry) Subjects(ctx context.Context) ([]sr.SubjectSchema, error) {
 	if err != nil {
 		return nil, err
 	}
-	// This listing only saves requests: some registries lack it, and others cut it short.
-	listed, _ := r.client.AllSchemas(sr.WithParams(ctx, sr.LatestOnly))
-	latest := map[string]sr.SubjectSchema{}
-	for _, s := range listed {
-		if s.Version > latest[s.Subject].Version {
-			latest[s.Subject] = s
-		}
-	}
+	latest := r.listLatest(ctx, len(names))
 	var all []sr.SubjectSchema
 	for _, name := range names {
 		s, ok := latest[name]
@@ -53,6 +46,22 @@ func (r *Registry) Subjects(ctx context.Context) ([]sr.SubjectSchema, error) {
 		all = append(all, s)
 	}
 	return all, nil
+}
+
+// listLatest follows the pages of GET /schemas. It only saves requests, so it reports no error: some registries lack the route, and
+// others ignore the offset.
+func (r *Registry) listLatest(ctx context.Context, subjects int) map[string]sr.SubjectSchema {
+	latest := map[string]sr.SubjectSchema{}
+	for offset, before := 0, -1; before < len(latest) && len(latest) < subjects; {
+		page, _ := r.client.AllSchemas(sr.WithParams(ctx, sr.LatestOnly, sr.Offset(offset)))
+		offset, before = offset+len(page), len(latest)
+		for _, s := range page {
+			if s.Version > latest[s.Subject].Version {
+				latest[s.Subject] = s
+			}
+		}
+	}
+	return latest
 }
 
 // Versions returns all versions of a subject.

@@ -45,6 +45,7 @@ func (f *flags) properties() (cli.Properties, error) {
 		return nil, err
 	}
 	_, hasServers := typed["bootstrap.servers"]
+	ofFile := props["bootstrap.servers"]
 	switch {
 	case hasServers:
 		f.serversSource = serversTyped
@@ -62,8 +63,10 @@ func (f *flags) properties() (cli.Properties, error) {
 			return nil, err
 		}
 	}
-	if ofKcat != "" && !hasServers {
-		f.applyKcatServers(props, ofKcat)
+	if !hasServers {
+		if err := cmp.Or(f.useOrReject(props, "bootstrap.servers", ofFile), f.useOrReject(props, kcatServersKey, ofKcat)); err != nil {
+			return nil, err
+		}
 	}
 	props["client.id"] = cmp.Or(props["client.id"], "gregor-cli")
 	maps.Copy(props, typed)
@@ -137,5 +140,6 @@ func onlyReads(cmd *cobra.Command) bool {
 	if cmd.CalledAs() == "" {
 		return slices.ContainsFunc(cmd.Commands(), onlyReads)
 	}
-	return slices.Contains([]string{"list", "describe", "lag", "status", "plan", "get", "check", "doctor", "top"}, cmd.Name()) || cmd.Name() == "consume" && !cmd.Flags().Changed("group")
+	return slices.Contains([]string{"list", "describe", "lag", "status", "plan", "get", "check", "doctor", "top"}, cmd.Name()) ||
+		cmd.Name() == "consume" && !cmd.Flags().Changed("group") || cmd.Name() == "compatibility" && !slices.ContainsFunc([]string{"level", "inherit"}, cmd.Flags().Changed)
 }

@@ -30,16 +30,18 @@ func splitServers(list string) (addresses []string) {
 	return addresses
 }
 
-// applyKcatServers replaces only the default address. The key has no effect in Kafka's Java clients, so it must not
-// take a command away from a cluster that is named in another way.
-func (f *flags) applyKcatServers(props cli.Properties, servers string) {
+// useOrReject takes the brokers that a client file names if nothing else names any. Otherwise they must belong to the chosen cluster,
+// because it is unknown which of the two the user means.
+func (f *flags) useOrReject(props cli.Properties, key, servers string) error {
+	if servers == "" {
+		return nil
+	}
 	if f.serversSource == serversByDefault {
 		f.serversSource, props["bootstrap.servers"] = serversFromFile, servers
-		return
 	}
 	chosen := splitServers(props["bootstrap.servers"])
 	if slices.ContainsFunc(splitServers(servers), func(address string) bool { return slices.Contains(chosen, address) }) {
-		return
+		return nil
 	}
 	source := "bootstrap.servers"
 	switch {
@@ -48,6 +50,5 @@ func (f *flags) applyKcatServers(props cli.Properties, servers string) {
 	case f.serversSource == serversFromEnvironment:
 		source = "$" + BrokersVariable
 	}
-	fmt.Fprintf(f.session.Err, "warning: the command uses %s (%s), and not %s (%s); choose the brokers with -b\n",
-		source, props["bootstrap.servers"], kcatServersKey, servers)
+	return fmt.Errorf("%s has the brokers %s, but the client properties have %s=%s; choose with -b", source, props["bootstrap.servers"], key, servers)
 }

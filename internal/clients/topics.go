@@ -27,10 +27,10 @@ type TopicUse struct {
 	ObservedMs int64 `json:"observedMs"`
 }
 
-// UsedWithin reports whether a use is known that is younger than a period.
+// UsedWithin reports whether the topic may have been used within a period. A topic that is younger than the period counts as used.
 func (u TopicUse) UsedWithin(period time.Duration) bool {
 	age := Younger(u.WrittenMs, Younger(u.CommittedMs, u.ReadMs))
-	return age != nil && *age < period.Milliseconds()
+	return *Younger(age, &u.ObservedMs) < period.Milliseconds()
 }
 
 // Younger returns the lower of two ages, of which each may be nil.

@@ -80,7 +80,7 @@ func TestOAuthLoginOfCommands(t *testing.T) {
 	t.Parallel()
 	b := startOAuthBroker(t, time.Hour)
 	entry := fmt.Sprintf(`%s scope="kafka" ssl.truststore.type=PEM ssl.truststore.location=%q`, bearerModule, b.ca)
-	for _, line := range []string{"topic list", "client list", "topic list --unused 1d"} {
+	for _, line := range []string{"topic list", "client list", "topic list --unused 1ms"} {
 		for name, login := range map[string]cli.Properties{
 			"kcat":    b.kcatLogin("hunter2"),
 			"Kafka 3": {"sasl.jaas.config": entry + ` clientId="shop" clientSecret="hunter2" extension_pool="a";`},

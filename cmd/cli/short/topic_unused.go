@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
-// listUnused fails if a broker is missing, and then lists no topic, so that a script cannot delete a topic that is in use.
+// listUnused fails unless all brokers have watched for the whole period, so that a script cannot delete a topic that is in use.
 func (f *flags) listUnused(cmd *cobra.Command, age string) error {
 	period, ok := text.ParseDuration(age)
 	if !ok || period <= 0 {
@@ -27,6 +27,10 @@ func (f *flags) listUnused(cmd *cobra.Command, age string) error {
 		}
 		return fmt.Errorf("it is unknown which topics are unused: %s", strings.Join(reasons, ", "))
 	}
+	if report.ObservedMs < period.Milliseconds() {
+		return fmt.Errorf("it is unknown which topics are unused: a broker started %s ago, and knows nothing of earlier readers; ask for a shorter period",
+			roughAge(report.ObservedMs))
+	}
 	unused := []clients.TopicUse{}
 	lines := &table{head: []string{"TOPIC", "WRITTEN", "COMMITTED", "READ"}, empty: "no unused topics"}
 	for _, t := range report.Topics {
@@ -36,13 +40,7 @@ func (f *flags) listUnused(cmd *cobra.Command, age string) error {
 		}
 	}
 	report.Topics = unused
-	err := f.print(cmd.OutOrStdout(), report, lines)
-	observed := "Reads were observed for " + roughAge(report.ObservedMs) + ", since the last start of a broker."
-	if report.ObservedMs < period.Milliseconds() {
-		observed = "warning: " + observed + " That is less than " + age + ", so earlier readers that commit no offsets are unknown."
-	}
-	fmt.Fprintln(f.session.Err, observed)
-	return err
+	return f.print(cmd.OutOrStdout(), report, lines)
 }
 
 func lastRead(t clients.TopicUse) string {

@@ -149,7 +149,7 @@ func newACLDelete(f *flags) *cobra.Command {
 	a.addAllFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the ACLs")
 	cmd.Flags().BoolVar(&a.literal, "literal", false, "a * at the end is part of the name, as in the ACLs that the list marks as literal")
-	cmd.Flags().BoolVarP(&confirmed, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &confirmed)
 	return cmd
 }
 

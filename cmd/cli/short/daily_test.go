@@ -148,7 +148,7 @@ func TestPurge(t *testing.T) {
 		{"topic purge orders missing --yes", "", "error: there is no topic missing"},
 		{"topic purge orders --to= --yes", "", "error: --to"},
 		{"topic purge orders --to 1 --yes", "", "error: .*one partition"},
-		{"topic purge orders -p 0 --to 1700000000000 --yes", "", "error: .*orders-0 ends at 3"},
+		{"topic purge orders -p 0 --to 1700000000000 --yes", "", "error: .*orders-0, which is 3; if you mean a time, write 2023-11-14T22:13:20Z"},
 		{"topic purge orders --to 1h --yes", "", "^no records to delete;$"},
 		{"topic purge orders -p 0 --to 1 --yes", "", "START;orders 0 0 1;$"},
 		{"topic purge kept orders --yes", "", "START;orders 0 1 3;orders 1 0 1;error: kept-1: the topic is protected"},

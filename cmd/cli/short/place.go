@@ -31,6 +31,9 @@ func parsePlace(typed string, now time.Time) (place, error) {
 		return place{Kind: offsetreset.Latest}, nil
 	}
 	if n, err := strconv.ParseInt(typed, 10, 64); err == nil {
+		if strings.HasPrefix(typed, "+") {
+			return place{}, fmt.Errorf("%q could be an offset or a distance; write the offset as %d, or move a group with gregor group reset --by %[2]d", typed, n)
+		}
 		if n < 0 || strings.HasPrefix(typed, "-") {
 			return place{Kind: offsetreset.BeforeEnd, N: -n}, nil
 		}
@@ -55,7 +58,23 @@ func parsePlaceOfChange(typed string, now time.Time) (place, error) {
 		return place{}, fmt.Errorf("%q could be a time or a partition and an offset; write the offset alone, or add the date, such as %s",
 			typed, now.Format("2006-01-02T15:04:05"))
 	}
-	return parsePlace(typed, now)
+	at, err := parsePlace(typed, now)
+	if err == nil && at.Kind == offsetreset.Time && at.At.After(now) {
+		return place{}, fmt.Errorf("%s is in the future; write end to mean all existing records", at.At.Format(time.RFC3339))
+	}
+	return at, err
+}
+
+// beyondEnd rejects an offset that a partition does not have yet. It is often a Unix time, as kcat and rpk take it, and must not
+// count as the end.
+func beyondEnd(offset int64, tp cli.TopicPartition, end int64) error {
+	hint := "write end to mean the end, or choose the partition with -p"
+	for _, t := range []time.Time{time.Unix(offset, 0).UTC(), time.UnixMilli(offset).UTC()} {
+		if t.Year() > 2010 && t.Year() < 2100 {
+			hint = "if you mean a time, write " + t.Format(time.RFC3339Nano)
+		}
+	}
+	return fmt.Errorf("offset %d is beyond the end of %s, which is %d; %s", offset, tp, end, hint)
 }
 
 func dependsOnZone(typed string, now time.Time) bool {

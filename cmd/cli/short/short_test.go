@@ -52,7 +52,7 @@ func TestFirstMinutes(t *testing.T) {
 		{line: "consume orders -g clerks -n 3", out: "coffee\ntea\nmilk\n"},
 		{line: "group list", out: "GROUP   STATE  MEMBERS  LAG\nclerks  Empty        0    2\n"},
 		{line: "group lag clerks", out: "GROUP   TOPIC   PARTITION  OFFSET  END  LAG  HOST  BEHIND\nclerks  orders          0  3         5    2  -     T\n"},
-		{line: "group reset clerks --to -1 --dry-run", out: "TOPIC   PARTITION  OLD  NEW\norders          0  3      4\n"},
+		{line: "group reset clerks --to -1 --dry-run", out: "TOPIC   PARTITION  OLD  NEW\norders          0  3      4\n", errOut: "dry run: nothing was changed\n"},
 		{line: "group reset clerks --to start", out: "TOPIC   PARTITION  OLD  NEW\norders          0  3      0\n"},
 		{line: "group lag", out: "GROUP   TOPIC   PARTITION  OFFSET  END  LAG  HOST  BEHIND\nclerks  orders          0  0         5    5  -     T\n"},
 		{line: "group reset nobody --to start", err: "nobody has no offsets; -t names the topics that it is to begin with"},

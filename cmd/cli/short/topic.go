@@ -25,64 +25,6 @@ func newTopic(f *flags) *cobra.Command {
 	return cmd
 }
 
-func newTopicCreate(f *flags) *cobra.Command {
-	var partitions int32
-	var replicas int16
-	var configs []string
-	var exists bool
-	cmd := &cobra.Command{
-		Use:               "create TOPIC...",
-		Short:             "Create topics",
-		Example:           "  gregor topic create orders -p 3 -c retention.ms=1h",
-		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			var settings []kmsg.CreateTopicsRequestTopicConfig
-			for _, pair := range configs {
-				key, value, err := parseSetting(pair)
-				if err != nil {
-					return fmt.Errorf("-c %w", err)
-				}
-				settings = append(settings, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-			}
-			var topics []requests.NewTopic
-			for _, name := range names {
-				topics = append(topics, requests.NewTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicas, Configs: settings})
-			}
-			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				changes, described, err := requests.CreateTopics(ctx, admin, f.timeout, topics...)
-				if err != nil {
-					return err
-				}
-				type created struct {
-					Topic      string `json:"topic"`
-					Partitions int32  `json:"partitions"`
-					Replicas   int16  `json:"replicas"`
-				}
-				done, lines, failed := []created{}, &table{head: []string{"TOPIC", "PARTITIONS", "REPLICAS"}}, []error(nil)
-				for _, t := range changes {
-					if t.Err != nil && !(exists && errors.Is(t.Err, kerr.TopicAlreadyExists)) {
-						failed = append(failed, of(t.Name, t.Err))
-					}
-				}
-				for _, t := range described {
-					done = append(done, created{t.Topic, t.NumPartitions, t.ReplicationFactor})
-					lines.add(t.Topic, int64(t.NumPartitions), int64(t.ReplicationFactor))
-				}
-				if len(done) > 0 || f.output == "json" {
-					failed = append(failed, f.print(cmd.OutOrStdout(), done, lines))
-				}
-				return errors.Join(failed...)
-			})
-		},
-	}
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "how many partitions; -1 for the broker's default")
-	cmd.Flags().Int16VarP(&replicas, "replicas", "r", -1, "how many replicas of each; -1 for the broker's default")
-	cmd.Flags().StringArrayVarP(&configs, "topic-config", "c", nil, "a configuration of the topic, as key=value; may be repeated")
-	cmd.Flags().BoolVar(&exists, "if-not-exists", false, "do not fail if a topic exists")
-	return cmd
-}
-
 func newTopicList(f *flags) *cobra.Command {
 	var internal bool
 	var unused string
@@ -103,27 +45,9 @@ func newTopicList(f *flags) *cobra.Command {
 				topics := slices.DeleteFunc(found.Sorted(), func(t kadm.TopicDetail) bool {
 					return !internal && (t.IsInternal || strings.HasPrefix(t.Topic, "__"))
 				})
-				starts, ends, err := bounds(ctx, admin, topics)
+				rows, lines, err := topicRows(ctx, admin, topics)
 				if err != nil {
 					return err
-				}
-				type row struct {
-					Topic      string `json:"topic"`
-					Partitions int    `json:"partitions"`
-					Replicas   int    `json:"replicas"`
-					Records    int64  `json:"records"`
-					Incomplete bool   `json:"incomplete,omitempty"`
-				}
-				rows, lines := []row{}, &table{head: []string{"TOPIC", "PARTITIONS", "REPLICAS", "RECORDS"}, empty: "no topics"}
-				for _, t := range topics {
-					r := row{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), 0, false}
-					for id := range t.Partitions {
-						p := cli.TopicPartition{Topic: t.Topic, Partition: id}
-						r.Records += max(ends[p]-starts[p], 0)
-						r.Incomplete = r.Incomplete || admin.Missed(p)
-					}
-					rows = append(rows, r)
-					lines.add(r.Topic, int64(r.Partitions), int64(r.Replicas), unless(r.Incomplete, r.Records))
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})
@@ -133,6 +57,34 @@ func newTopicList(f *flags) *cobra.Command {
 	cmd.Flags().StringVar(&unused, "unused", "", "only the topics without a record, an offset commit or a reader in this period, such as 7d")
 	cmd.MarkFlagsMutuallyExclusive("all", "unused")
 	return cmd
+}
+
+type topicRow struct {
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"`
+	Records    int64  `json:"records"`
+	Incomplete bool   `json:"incomplete,omitempty"`
+}
+
+// topicRows counts the records of topics.
+func topicRows(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail) ([]topicRow, *table, error) {
+	starts, ends, err := bounds(ctx, admin, topics)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, lines := []topicRow{}, &table{head: []string{"TOPIC", "PARTITIONS", "REPLICAS", "RECORDS"}, empty: "no topics"}
+	for _, t := range topics {
+		r := topicRow{Topic: t.Topic, Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas()}
+		for id := range t.Partitions {
+			p := cli.TopicPartition{Topic: t.Topic, Partition: id}
+			r.Records += max(ends[p]-starts[p], 0)
+			r.Incomplete = r.Incomplete || admin.Missed(p)
+		}
+		rows = append(rows, r)
+		lines.add(r.Topic, int64(r.Partitions), int64(r.Replicas), unless(r.Incomplete, r.Records))
+	}
+	return rows, lines, nil
 }
 
 // bounds are the first offsets of partitions and those after the last.
@@ -274,23 +226,3 @@ func printTopic(out io.Writer, again bool, d topicDescription, partitions *table
 	return nil
 }
 
-func newTopicDelete(f *flags) *cobra.Command {
-	return &cobra.Command{
-		Use:        "delete TOPIC...",
-		SuggestFor: []string{"remove", "rm"},
-		Short:      "Delete topics with all their records",
-		Args:       cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return f.admin(cmd, func(ctx context.Context, admin *cli.Admin) error {
-				changes, err := requests.DeleteTopics(ctx, admin, f.timeout, names...)
-				failed := []error{err}
-				for _, t := range changes {
-					if t.Err != nil {
-						failed = append(failed, of(t.Name, t.Err))
-					}
-				}
-				return errors.Join(failed...)
-			})
-		},
-	}
-}

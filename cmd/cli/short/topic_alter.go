@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // alteration is what gregor topic alter does to each topic.
@@ -42,7 +44,7 @@ func newTopicAlter(f *flags) *cobra.Command {
 			return cobra.MinimumNArgs(1)(cmd, names)
 		},
 		RunE: func(cmd *cobra.Command, names []string) (err error) {
-			if slices.ContainsFunc([]string{"replicas", "all", "wait", "yes"}, cmd.Flags().Changed) {
+			if slices.ContainsFunc([]string{"replicas", "all", "wait"}, cmd.Flags().Changed) {
 				return factor.run(names, dry)
 			}
 			a.timeout = f.timeout
@@ -58,6 +60,11 @@ func newTopicAlter(f *flags) *cobra.Command {
 				steps, err := a.plan(ctx, admin, slices.Compact(slices.Sorted(slices.Values(names))))
 				if err != nil {
 					return err
+				}
+				if !dry && !factor.AllowRemoval && f.session.Interactive() {
+					if err := f.confirmGrowth(ctx, admin, steps); err != nil {
+						return err
+					}
 				}
 				return f.alter(cmd, topicResource, steps, dry)
 			})
@@ -97,8 +104,31 @@ func (a *alteration) plan(ctx context.Context, admin *cli.Admin, names []string)
 	return steps, nil
 }
 
+// partitionsSetting stands for the number of partitions among the changes.
+const partitionsSetting = "partitions"
+
+// confirmGrowth asks before compacted topics get more partitions. Their keys then move, and compaction never removes the values that
+// stay in a key's former partition.
+func (f *flags) confirmGrowth(ctx context.Context, admin *cli.Admin, steps []alterStep) error {
+	var compacted []settingChange
+	for _, step := range steps {
+		if step.changes[0].Setting != partitionsSetting {
+			continue
+		}
+		policy, err := requests.SettingsQuery{Kind: topicResource.code, Keys: []string{"cleanup.policy"}}.Of(ctx, admin, step.name)
+		if err != nil || slices.ContainsFunc(policy, func(s requests.Setting) bool { return strings.Contains(valueOf(s), "compact") }) {
+			compacted = append(compacted, step.changes...) // a user who may not see the settings is asked too
+		}
+	}
+	if len(compacted) == 0 {
+		return nil
+	}
+	fmt.Fprintln(f.session.Err, "Most keys will go to another partition. In a compacted topic, their old values stay behind, and new tombstones miss them. See docs/grow-topic.md")
+	return f.confirmChange(ctx, "Add", "partitions to "+text.Count(len(compacted), "topic"), topicResource.changesTable(compacted))
+}
+
 func (a *alteration) partitionStep(ctx context.Context, admin *cli.Admin, t kadm.TopicDetail) alterStep {
-	change := settingChange{Topic: t.Topic, Setting: "partitions", Old: strconv.Itoa(len(t.Partitions)), New: new(strconv.Itoa(int(a.partitions)))}
+	change := settingChange{Topic: t.Topic, Setting: partitionsSetting, Old: strconv.Itoa(len(t.Partitions)), New: new(strconv.Itoa(int(a.partitions)))}
 	return alterStep{name: t.Topic, changes: []settingChange{change}, send: func(validateOnly bool) error {
 		return requests.FirstError(requests.AddPartitions(ctx, admin, a.timeout, validateOnly, requests.Growth{Topic: t.Topic, Count: a.partitions}))
 	}}

@@ -57,7 +57,7 @@ func newTopicPurge(f *flags) *cobra.Command {
 	cmd.Flags().Int32SliceVarP(&p.partitions, "partition", "p", nil, "purge only these partitions, such as 0 or 0,3")
 	cmd.Flags().Lookup("partition").DefValue = "" // the help would show []
 	cmd.Flags().BoolVar(&p.dryRun, "dry-run", false, "only show the offsets; permissions and topic rules are not checked")
-	cmd.Flags().BoolVarP(&p.confirmed, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &p.confirmed)
 	return cmd
 }
 
@@ -126,8 +126,8 @@ func (p *purge) plan(ctx context.Context, admin *cli.Admin, topics []string) ([]
 	}
 	planned := []purgedPartition{}
 	for _, tp := range slices.SortedFunc(maps.Keys(starts), cli.TopicPartition.Compare) {
-		if p.to.Kind == offsetreset.Offset && p.to.N > stops[tp] { // a timestamp in milliseconds must not delete everything
-			return nil, fmt.Errorf("--to %d is an offset, and %s ends at %d", p.to.N, tp, stops[tp])
+		if p.to.Kind == offsetreset.Offset && p.to.N > stops[tp] {
+			return nil, beyondEnd(p.to.N, tp, stops[tp])
 		}
 		if stops[tp] > starts[tp] {
 			planned = append(planned, purgedPartition{tp.Topic, tp.Partition, starts[tp], stops[tp]})

@@ -28,14 +28,14 @@ func newFactorTask(f *flags, cmd *cobra.Command) *factorTask {
 	cmd.Flags().IntVarP(&t.Replicas, "replicas", "r", 0, "the new replication factor; the balancer chooses the brokers")
 	cmd.Flags().BoolVar(&t.All, "all", false, "with --replicas: all topics, including the internal ones")
 	cmd.Flags().BoolVar(&t.wait, "wait", false, "with --replicas: show the progress until all partitions have their replicas")
-	cmd.Flags().BoolVarP(&t.AllowRemoval, "yes", "y", false, "with --replicas: remove replicas without asking")
+	cmd.Flags().BoolVarP(&t.AllowRemoval, "yes", "y", false, "do not ask before removing replicas, or before adding partitions to a compacted topic")
 	return t
 }
 
 func (t *factorTask) run(names []string, dry bool) error {
 	switch given := t.cmd.Flags().Changed; {
 	case !given("replicas"):
-		return errors.New("--all, --wait and --yes need --replicas")
+		return errors.New("--all and --wait need --replicas")
 	case t.Replicas < 1:
 		return fmt.Errorf("--replicas %d: a partition has at least one replica", t.Replicas)
 	case t.All == (len(names) > 0):

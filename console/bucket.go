@@ -68,7 +68,7 @@ func (v *visit) placeRecords(t *metadata.Topic, rows []partitionRow) {
 		if key == nil {
 			continue
 		}
-		if r.InBucket = (span{key.Start, key.End}); withBytes {
+		if r.InBucket = (span{Start: key.Start, End: key.End}); withBytes {
 			r.BucketBytes = key.Bytes
 		}
 		if key.Tiered && r.Known {
@@ -78,7 +78,7 @@ func (v *visit) placeRecords(t *metadata.Topic, rows []partitionRow) {
 	starts := v.offsetsAt(cold)
 	for i := range rows {
 		if start, ok := starts[partition{t.Name, rows[i].ID}]; ok {
-			rows[i].OnDisk = span{start, max(start, rows[i].Span.End)}
+			rows[i].OnDisk = span{Start: start, End: max(start, rows[i].Span.End)}
 		}
 	}
 }

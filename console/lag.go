@@ -51,7 +51,11 @@ type groupLine struct {
 func (l *groupLine) Committed() bool { return l.Offset != grouplag.NoOffset }
 
 func (l *groupLine) firstUnread() lag.Position {
-	return lag.Position{Topic: l.Topic, Partition: l.ID, Offset: max(l.Offset, l.Span.Start)}
+	offset := max(l.Offset, l.Span.Start)
+	if l.ShareLag >= 0 && l.Known { // a share group's start offset can stay behind its finished records
+		offset = l.Span.Due() - l.Lag.Records
+	}
+	return lag.Position{Topic: l.Topic, Partition: l.ID, Offset: offset}
 }
 
 // linesOf has a line for each partition that a group has an offset for, is assigned, or subscribes to, as gregor group lag has.
@@ -119,9 +123,9 @@ func (v *visit) countUnread(rows []groupRow) {
 		g := &rows[i]
 		for _, l := range g.lines {
 			l.Span, l.Known = spans[l.partition]
-			l.Lag, l.HasLag = grouplag.Of(l.Offset, l.Span.Start, l.Span.End), l.Known
+			l.Lag, l.HasLag = grouplag.Of(l.Offset, l.Span.Start, l.Span.Due()), l.Known
 			if l.ShareLag >= 0 {
-				l.Lag = l.Lag.OfShareGroup(l.ShareLag)
+				l.Lag = l.Lag.OfShareGroup(l.ShareLag, l.Span.Waiting)
 			}
 			g.Lag.Add(l.Lag)
 			g.HasLag = g.HasLag || l.HasLag

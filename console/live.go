@@ -129,7 +129,7 @@ func (v *visit) newest(f *liveForm) ([]liveRow, error) {
 	s := &scan{v: v, back: true, until: v.site.o.Now().Add(searchTime), mostBytes: searchBytes}
 	spans := v.spans(young)
 	for _, p := range young {
-		s.streams = append(s.streams, &stream{partition: p, start: spans[p].Start, end: spans[p].End, next: spans[p].End, window: firstWindow})
+		s.streams = append(s.streams, &stream{partition: p, start: spans[p].Start, end: spans[p].Due(), next: spans[p].Due(), window: firstWindow})
 	}
 	var rows []liveRow
 	for len(rows) < messagesShown && len(s.streams) > 0 {
@@ -386,7 +386,7 @@ func (s *Site) serveEvents(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "there are too many partitions; name a part of the topics' names", http.StatusBadRequest)
 		return
 	}
-	t.at = v.offsetsAt(t.at)
+	t.at = v.dueOffsets(t.at)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel() // before the wait

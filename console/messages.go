@@ -200,6 +200,7 @@ func (v *visit) scan(t *metadata.Topic, f searchForm) (*scan, error) {
 			s.streams = append(s.streams, &stream{partition: p, err: errNoSpan})
 			continue
 		}
+		span.End = span.Due()
 		at := span.End
 		if !s.back {
 			at = span.Start
@@ -368,7 +369,7 @@ func (v *visit) recordAt(t *metadata.Topic) (*record, span, error) {
 		return nil, span{}, err
 	}
 	p := s.streams[0]
-	within := span{p.start, p.end}
+	within := span{Start: p.start, End: p.end}
 	switch {
 	case p.err != nil:
 		return nil, within, &failure{http.StatusServiceUnavailable, "The partition cannot be read now."}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -17,7 +18,14 @@ type partition struct {
 }
 
 // span is from where to where a partition has records.
-type span struct{ Start, End int64 }
+type span struct {
+	Start, End int64
+	// Waiting is the number of offsets before End that wait for their delay.
+	Waiting int64
+}
+
+// Due is where the partition ends for consumers, and so for the console's readers.
+func (s span) Due() int64 { return s.End - s.Waiting }
 
 // Count is how many records there are at most: compaction leaves gaps.
 func (s span) Count() int64 { return s.End - s.Start }
@@ -29,23 +37,30 @@ func (s span) Last() int64 { return s.End - 1 }
 // tell are missing from the answer.
 func (v *visit) offsetsAt(times map[partition]int64) map[partition]int64 {
 	found := make(map[partition]int64, len(times))
-	v.list(times, func(p partition, offset, _ int64) { found[p] = offset })
+	v.list(times, func(p partition, o requests.Offset) { found[p] = o.Offset })
+	return found
+}
+
+// dueOffsets is offsetsAt for the latest offsets, and stops before the records that wait for their delay.
+func (v *visit) dueOffsets(latest map[partition]int64) map[partition]int64 {
+	found := make(map[partition]int64, len(latest))
+	v.list(latest, func(p partition, o requests.Offset) { found[p], _ = delayed.DueOffset(&o.ListOffsetsResponseTopicPartition) })
 	return found
 }
 
 // timesOf asks for the times of records that ListOffsets finds; empty partitions have none.
 func (v *visit) timesOf(times map[partition]int64) map[partition]int64 {
 	found := make(map[partition]int64, len(times))
-	v.list(times, func(p partition, offset, at int64) {
-		if offset >= 0 {
-			found[p] = at
+	v.list(times, func(p partition, o requests.Offset) {
+		if o.Offset >= 0 {
+			found[p] = o.Timestamp
 		}
 	})
 	return found
 }
 
 // list is what both ask.
-func (v *visit) list(times map[partition]int64, take func(p partition, offset, at int64)) {
+func (v *visit) list(times map[partition]int64, take func(partition, requests.Offset)) {
 	epochOf := func(p protocol.TopicPartition) int32 {
 		_, epoch := v.img.Topic(p.Topic).LeaderOf(p.Partition)
 		return epoch
@@ -68,7 +83,7 @@ func (v *visit) list(times map[partition]int64, take func(p partition, offset, a
 				v.notice("Offsets of %s-%d are unknown: %s", p.Topic, p.ID, v.readReason(p, err))
 				continue
 			}
-			take(p, o.Offset, o.Timestamp)
+			take(p, o)
 		}
 	})
 }
@@ -83,13 +98,13 @@ func (v *visit) spans(all []partition) map[partition]span {
 	for _, p := range all {
 		times[p] = requests.Latest
 	}
-	ends := v.offsetsAt(times)
 	found := make(map[partition]span, len(all))
-	for p, end := range ends {
+	v.list(times, func(p partition, end requests.Offset) {
 		if start, ok := starts[p]; ok {
-			found[p] = span{start, max(start, end)}
+			due, _ := delayed.DueOffset(&end.ListOffsetsResponseTopicPartition)
+			found[p] = span{Start: start, End: max(start, end.Offset), Waiting: max(start, end.Offset) - max(start, due)}
 		}
-	}
+	})
 	return found
 }
 

@@ -130,8 +130,8 @@ func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (re
 		for _, p := range partitions {
 			times[partition{p.Topic, p.Partition}] = timestamp
 		}
-		v.list(times, func(p partition, offset, _ int64) {
-			found[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = offset
+		v.list(times, func(p partition, o requests.Offset) {
+			found[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = o.Offset
 		})
 		return found, nil
 	})

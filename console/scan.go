@@ -334,7 +334,7 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []rec
 			}
 			if errors.Is(err, protocol.ErrTooLarge) {
 				s.v.notice("Offsets %d to %d of %s-%d are left out: together they decompress to more than %s. Read them with gregor consume.", batch.BaseOffset(), batch.LastOffset(), t.Topic, t.ID, text.Size(int64(mostUnpacked)))
-				t.tooLarge = append(t.tooLarge, span{batch.BaseOffset(), batch.LastOffset() + 1})
+				t.tooLarge = append(t.tooLarge, span{Start: batch.BaseOffset(), End: batch.LastOffset() + 1})
 				err = nil
 			}
 			unpacked += int64(held)

@@ -136,6 +136,9 @@ type topicHead struct {
 	ReadOnly bool
 	Traffic  traffic
 	Shadow   bool
+	// Waiting is the number of its records that are not due, or -1 if that is unknown.
+	Waiting  int64
+	HasDelay bool
 }
 
 func (v *visit) topicHead(tab string) (topicHead, error) {
@@ -143,7 +146,22 @@ func (v *visit) topicHead(tab string) (topicHead, error) {
 	if err != nil {
 		return topicHead{}, err
 	}
-	return topicHead{v.topicRow(t), tab, v.site.o.ReadOnly, v.traffic(t.Name), v.img.IsShadow(t)}, nil
+	head := topicHead{topicRow: v.topicRow(t), Tab: tab, ReadOnly: v.site.o.ReadOnly, Traffic: v.traffic(t.Name), Shadow: v.img.IsShadow(t)}
+	if t.DeliveryDelayMs() > 0 {
+		head.HasDelay, head.Waiting = true, v.countWaiting(t)
+	}
+	return head, nil
+}
+
+func (v *visit) countWaiting(t *metadata.Topic) (waiting int64) {
+	spans := v.spans(partitionsOf(t))
+	if len(spans) < len(t.Partitions) {
+		return -1
+	}
+	for _, s := range spans {
+		waiting += s.Waiting
+	}
+	return waiting
 }
 
 type partitionRow struct {

@@ -42,7 +42,7 @@ func (g *groupExam) checkRewind() {
 func (g *groupExam) checkBeyondEnd(bounds map[lag.Position]lag.Unread) {
 	var beyond []backlog
 	for at := range lag.Positions(g.Committed) {
-		if log, known := bounds[lag.EndOf(at.Topic, at.Partition)]; known && at.Offset > log.End && !g.abandoned(at.Topic) {
+		if log, known := bounds[lag.EndOf(at.Topic, at.Partition)]; known && at.Offset > log.End+log.Waiting && !g.abandoned(at.Topic) {
 			beyond = append(beyond, backlog{Position: at})
 		}
 	}
@@ -50,8 +50,9 @@ func (g *groupExam) checkBeyondEnd(bounds map[lag.Position]lag.Unread) {
 		return
 	}
 	b := slices.MinFunc(beyond, compareBacklogs)
+	log := bounds[lag.EndOf(b.Topic, b.Partition)]
 	g.reportGroup(diagnosis.Note, "group-offsets", []string{b.Topic}, "has committed offsets beyond the end of %v", b).ofKind(kindBeyondEnd).
 		detail("Its offset there is %d, and the log ends at %d. The lag shows as 0, and after a restart or rebalance, consumers may skip or repeat records.",
-			b.Offset, bounds[lag.EndOf(b.Topic, b.Partition)].End).
+			b.Offset, log.End+log.Waiting).
 		cure("Check which offsets the application commits, and reset them. " + noValidOffset)
 }

@@ -12,15 +12,18 @@ type Lag struct {
 	AtMost bool
 }
 
-// Of returns the lag in one partition. Deleted records do not count, because the group can no longer read them.
+// Of returns the lag in one partition. Deleted records do not count, because the group can no longer read them. In a topic with
+// a delay, logEnd is the due offset.
 func Of(committed, logStart, logEnd int64) Lag {
 	records := max(0, logEnd-max(committed, logStart))
 	return Lag{Records: records, AtMost: committed < 0 && records > 0}
 }
 
 // OfShareGroup corrects the lag from a share group's start offset with the number of unfinished records that its coordinator reports.
-// That number still includes deleted records until a member fetches.
-func (l Lag) OfShareGroup(unfinished int64) Lag { return Lag{Records: min(l.Records, unfinished)} }
+// That number includes the records that wait for their delay, and deleted records until a member fetches.
+func (l Lag) OfShareGroup(unfinished, waiting int64) Lag {
+	return Lag{Records: max(0, min(l.Records, unfinished-waiting))}
+}
 
 // Add adds the lag of more partitions.
 func (l *Lag) Add(more Lag) {

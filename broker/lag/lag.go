@@ -40,14 +40,16 @@ func EndOf(topic string, partition int32) Position { return Position{topic, part
 
 // Unread is what a leader says about a position.
 type Unread struct {
-	// End is the high watermark.
+	// End is where the partition ends for consumers: the high watermark, or the due offset of a topic with a delay.
 	End int64 `json:"end"`
+	// Waiting is the number of offsets after End that wait for their delay.
+	Waiting int64 `json:"waiting,omitempty"`
 	// Start is the log start offset. It is set only for EndOf.
 	Start int64 `json:"start,omitempty"`
 	// TopicID is set only for EndOf, and not by a leader of release 0.8. COMPAT(0.8)
 	TopicID string `json:"topicId,omitempty"`
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
-	// negative if the time is not known.
+	// negative if the time is not known. In a topic with a delay, it is the time at which the record became due.
 	Timestamp *int64 `json:"at,omitempty"`
 	// AtOpenTransaction says that a read_committed consumer waits for an open transaction: no committed record lies between the position
 	// and the last stable offset.
@@ -68,7 +70,7 @@ type Bounds map[Position]Unread
 // Of returns the log start offset and the high watermark of a partition. Those of a deleted topic with the same name are not known.
 func (b Bounds) Of(t *metadata.Topic, partition int32) (start, end int64, known bool) {
 	log, found := b[EndOf(t.Name, partition)]
-	return log.Start, log.End, found && log.TopicID == metadata.FormatID(t.ID)
+	return log.Start, log.End + log.Waiting, found && log.TopicID == metadata.FormatID(t.ID)
 }
 
 // StartOf is the position of a group without an offset. Its offset is 0 if the partition's leader has not responded.

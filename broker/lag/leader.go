@@ -93,8 +93,11 @@ func (r *timeReader) unreadWithCold(p *replication.Partition, offset int64) (*Un
 	if !state.IsLeader || state.Err != nil {
 		return nil, nil //nolint:nilerr // a replica that does not lead has no lag to report
 	}
+	if delay := p.DeliveryDelay(); delay > 0 {
+		return r.unreadWithDelay(p, offset, state, delay), nil
+	}
 	if offset == math.MaxInt64 {
-		return &Unread{Start: state.LogStart, End: state.HighWatermark, TopicID: metadata.FormatID(metadata.ID(p.TopicID()))}, nil
+		return boundsOf(p, state.LogStart, state.HighWatermark), nil
 	}
 	offset = max(offset, state.LogStart)
 	if offset >= state.LocalStart {
@@ -107,6 +110,28 @@ func (r *timeReader) unreadWithCold(p *replication.Partition, offset int64) (*Un
 		return r.unread(p, offset, state.HighWatermark), nil
 	}
 	return &Unread{End: state.HighWatermark, Timestamp: &at}, err
+}
+
+// unreadWithDelay counts only the due records. Such a topic has no cold records.
+func (r *timeReader) unreadWithDelay(p *replication.Partition, offset int64, state replication.Snapshot, delay time.Duration) (u *Unread) {
+	due, err := p.DueOffset()
+	if err != nil {
+		return nil
+	}
+	if offset == math.MaxInt64 {
+		u = boundsOf(p, state.LogStart, due)
+	} else if u = r.unread(p, max(offset, state.LogStart), due); u == nil {
+		return nil
+	}
+	if u.Timestamp != nil && *u.Timestamp >= 0 {
+		*u.Timestamp += delay.Milliseconds()
+	}
+	u.Waiting = max(0, state.HighWatermark-due)
+	return u
+}
+
+func boundsOf(p *replication.Partition, start, end int64) *Unread {
+	return &Unread{Start: start, End: end, TopicID: metadata.FormatID(metadata.ID(p.TopicID()))}
 }
 
 func (r *timeReader) unread(p *replication.Partition, offset, end int64) *Unread {

@@ -19,6 +19,8 @@ type Admin struct {
 	// missed are the partitions that OffsetsAt left out, each with the reason.
 	missed  map[TopicPartition]error
 	skipped error
+	// waiting has the number of waiting offsets in the partitions whose end OffsetsAt has found.
+	waiting map[TopicPartition]int64
 	// timeout bounds each request; 0 leaves that to the context.
 	timeout time.Duration
 	// searchTimeout replaces timeout for a search by time, unless it is 0.
@@ -29,7 +31,7 @@ type Admin struct {
 
 // NewAdmin makes one of a client.
 func NewAdmin(client *kgo.Client) *Admin {
-	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}}
+	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}, waiting: map[TopicPartition]int64{}}
 }
 
 // Request implements kmsg.Requestor.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -38,12 +39,18 @@ func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, t
 		switch err := Refusal(one.ErrorCode, nil); {
 		case err == nil && one.Offset >= 0:
 			out[tp] = one.Offset
+			if due, hasDelay := delayed.DueOffset(&one.ListOffsetsResponseTopicPartition); hasDelay {
+				a.waiting[tp] = one.Offset - due
+			}
 		case err != nil && (time >= 0 || !errors.Is(err, kerr.UnknownTopicOrPartition)): // by time, an omission would mean "no such record"
 			a.missed[tp] = err
 		}
 	}
 	return out, nil
 }
+
+// Waiting is the number of offsets that wait for their delay before the end that OffsetsAt has last found in a partition.
+func (a *Admin) Waiting(tp TopicPartition) int64 { return a.waiting[tp] }
 
 // Missed reports whether OffsetsAt got no response for a partition.
 func (a *Admin) Missed(tp TopicPartition) bool { return a.missed[tp] != nil }

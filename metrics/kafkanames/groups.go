@@ -21,8 +21,8 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 	groups := c.s.Groups(ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() { c.askOthers(ctx, img, groups, ends) })
-	all := groupSet{held: groups, bounds: lag.Bounds{}}
-	c.addBounds(ctx, groups, all.bounds)
+	all := groupSet{img: img, held: groups, bounds: lag.Bounds{}}
+	c.addBounds(ctx, img, groups, all.bounds)
 	all.unread = c.s.Lag.Measure(ctx, all.positions(groups))
 	asking.Wait()
 
@@ -32,7 +32,7 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 		for some := range all.others {
 			left.spend(func(ctx context.Context) {
 				c.askOthers(ctx, img, some, ends)
-				c.addBounds(ctx, some, all.bounds)
+				c.addBounds(ctx, img, some, all.bounds)
 			})
 		}
 		all.measure = func(some []group.Progress) (found map[lag.Position]lag.Unread) {
@@ -43,19 +43,34 @@ func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map
 	groupSeries(out, all, ends, c.s.Now())
 }
 
-// addBounds looks up the partitions in which stopped groups have no offset.
-func (c *Collector) addBounds(ctx context.Context, groups []group.Progress, bounds lag.Bounds) {
+// addBounds looks up the partitions in which stopped groups have no offset, and those of topics with a delay.
+func (c *Collector) addBounds(ctx context.Context, img *metadata.Image, groups []group.Progress, bounds lag.Bounds) {
 	missing := map[lag.Position]bool{}
+	need := func(topic string, p int32) {
+		if _, known := bounds[lag.EndOf(topic, p)]; !known {
+			missing[lag.EndOf(topic, p)] = true
+		}
+	}
 	for _, g := range groups {
 		for topic, p := range g.Unattended {
-			if _, known := bounds[lag.EndOf(topic, p)]; !known {
-				missing[lag.EndOf(topic, p)] = true
+			need(topic, p)
+		}
+		for topic, offsets := range g.Committed {
+			if hasDelay(img, topic) {
+				for p := range offsets {
+					need(topic, p)
+				}
 			}
 		}
 	}
 	if len(missing) > 0 {
 		maps.Copy(bounds, c.s.Lag.Measure(ctx, slices.Collect(maps.Keys(missing))))
 	}
+}
+
+func hasDelay(img *metadata.Image, topic string) bool {
+	t := img.Topic(topic)
+	return t != nil && t.DeliveryDelayMs() > 0
 }
 
 // timeBudget bounds the sum of several waits, between which the page is written.
@@ -74,10 +89,11 @@ func (b *timeBudget) spend(wait func(context.Context)) {
 
 // groupSet has the groups of a scrape. Usually all are held in memory, and others is nil or empty.
 type groupSet struct {
+	img  *metadata.Image
 	held []group.Progress
 	// unread belongs to the held groups.
 	unread map[lag.Position]lag.Unread
-	// bounds are those of the partitions in which a stopped group has no offset.
+	// bounds are those of the partitions in which a stopped group has no offset, and of topics with a delay.
 	bounds lag.Bounds
 	// others are read again for each name, and measure looks up their positions.
 	others  iter.Seq[[]group.Progress]
@@ -171,6 +187,10 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 	behind := figure{
 		committed: func(at lag.Position) (float64, bool) {
 			end, known := ends[at.Topic][at.Partition]
+			if hasDelay(all.img, at.Topic) { // an autoscaler must not start consumers for records that wait
+				log, found := all.bounds[lag.EndOf(at.Topic, at.Partition)]
+				end, known = log.End, found
+			}
 			return float64(max(end-at.Offset, 0)), known // The watermark may have been read before the group went on.
 		},
 		unattended: func(topic string, p int32) (float64, bool) {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 func TestPageIsPrometheusText(t *testing.T) {
@@ -30,7 +31,7 @@ func TestPageIsPrometheusText(t *testing.T) {
 			out.gauge("first", "A \\ and a\nline.", 1, []string{"topic"}, topic)
 			out.counter("second_total", "Second.", 2, []string{"topic"}, topic)
 		}
-		groupSeries(out, groupSet{held: groups}, map[string]map[int32]int64{"t": {0: 10}}, time.Now())
+		groupSeries(out, groupSet{img: metadata.Empty(), held: groups}, map[string]map[int32]int64{"t": {0: 10}}, time.Now())
 	})
 	body, err := gzip.NewReader(w.Body)
 	if err != nil {
@@ -73,7 +74,7 @@ func TestGroupSeriesAreNotHeldInMemory(t *testing.T) {
 		var written byteCounter
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		groupSeries(&series{page: newPage(&written)}, groupSet{held: groups}, committed, time.Now())
+		groupSeries(&series{page: newPage(&written)}, groupSet{img: metadata.Empty(), held: groups}, committed, time.Now())
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > uint64(written)/5 {
 			t.Errorf("%d groups: %d bytes allocated for a page of %d", n, took, written)

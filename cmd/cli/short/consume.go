@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/delayed"
 )
 
 func newConsume(f *flags) *cobra.Command {
@@ -72,6 +73,7 @@ func newConsume(f *flags) *cobra.Command {
 	cmd.Flags().StringVarP(&group, "group", "g", "", "join this consumer group; --from start or end says where a new group begins")
 	cmd.Flags().BoolVarP(&c.decode, "decode", "d", false, "print keys and values that have a schema as JSON; the default on a terminal and with --registry")
 	cmd.Flags().BoolVar(&c.showProgress, "progress", false, "show progress on the terminal; the default if the output is a file")
+	cmd.Flags().BoolVar(&c.withWaiting, "waiting", false, "in a topic with a delay, also print the records that are not due yet")
 	c.schemas = addSchemaFlags(f, cmd)
 	return cmd
 }
@@ -92,7 +94,9 @@ type consumer struct {
 	only                         []int32
 	most                         int64
 	follow, decode, showProgress bool
-	schemas                      *schemaFlags
+	// withWaiting includes the records that wait for their delay.
+	withWaiting bool
+	schemas     *schemaFlags
 
 	// search is nil without --key.
 	search   *keySearch
@@ -135,6 +139,9 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if err != nil {
 		return err
 	}
+	if selected.onlyDue = !c.withWaiting; c.withWaiting {
+		props["client.id"] = delayed.ReadingWaiting(props["client.id"])
+	}
 	selected.from.warnIfTimestamp(c.session.Err, "--from")
 	selected.to.warnIfTimestamp(c.session.Err, "--to")
 	client, err := c.connect(ctx, props)
@@ -149,6 +156,9 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	client.Close()
 	if err != nil {
 		return cli.Refused(err)
+	}
+	if selected.onlyDue {
+		noteWaiting(c.session.Err, admin, maps.Keys(ends))
 	}
 	unread := admin.Incomplete()
 	if unread != nil && c.follow {
@@ -221,7 +231,12 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	_, err = partitions(ctx, cli.NewAdmin(client), topics)
+	admin := cli.NewAdmin(client)
+	all, err := partitions(ctx, admin, topics)
+	if err == nil && !c.follow {
+		_, _ = admin.OffsetsAt(ctx, all, cli.Latest) // only for the note; the reader reports a partition that does not respond
+		noteWaiting(c.session.Err, admin, slices.Values(all))
+	}
 	return cli.Refused(err)
 }
 
@@ -229,6 +244,9 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string) error {
 	if c.only != nil || c.to != "" {
 		return fmt.Errorf("-p and --to do not work in the consumer group %s, which assigns the partitions", props["group.id"])
+	}
+	if c.withWaiting {
+		return fmt.Errorf("--waiting does not work in the consumer group %s, whose applications would miss those records", props["group.id"])
 	}
 	switch c.from {
 	case "", "start":

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // selection is the part of its topics that a consumer without a group reads.
@@ -19,6 +21,8 @@ type selection struct {
 	// partitions is nil for all partitions.
 	partitions []int32
 	from, to   place
+	// onlyDue ends a partition before the records that wait for their delay.
+	onlyDue bool
 }
 
 func parseSelection(partitions []int32, from, to string, now time.Time) (s selection, err error) {
@@ -64,13 +68,13 @@ func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	if starts, err = s.from.find(ctx, admin, chosen); err != nil {
+	if starts, err = s.from.find(ctx, admin, chosen, s.onlyDue); err != nil {
 		return nil, nil, err
 	}
-	ends, err = admin.OffsetsAt(ctx, chosen, logEnd)
+	ends, err = endsOf(ctx, admin, chosen, logEnd, s.onlyDue)
 	if err == nil && s.to.Kind != offsetreset.Latest {
 		var stops map[cli.TopicPartition]int64
-		stops, err = s.to.find(ctx, admin, chosen)
+		stops, err = s.to.find(ctx, admin, chosen, s.onlyDue)
 		for tp := range ends {
 			ends[tp] = min(ends[tp], stops[tp])
 		}
@@ -79,6 +83,29 @@ func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []strin
 	maps.DeleteFunc(starts, missed)
 	maps.DeleteFunc(ends, missed)
 	return starts, ends, err
+}
+
+func endsOf(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, logEnd int64, onlyDue bool) (map[cli.TopicPartition]int64, error) {
+	ends, err := admin.OffsetsAt(ctx, partitions, logEnd)
+	if onlyDue {
+		for tp := range ends {
+			ends[tp] -= admin.Waiting(tp)
+		}
+	}
+	return ends, err
+}
+
+// noteWaiting says how many records a consumer does not get yet.
+func noteWaiting(out io.Writer, admin *cli.Admin, partitions iter.Seq[cli.TopicPartition]) {
+	byTopic := map[string]int64{}
+	for tp := range partitions {
+		if waiting := admin.Waiting(tp); waiting > 0 {
+			byTopic[tp.Topic] += waiting
+		}
+	}
+	for _, topic := range sortedKeys(byTopic) {
+		fmt.Fprintf(out, "%s: %s not due yet because of delivery.delay.ms; without -g, --waiting prints them too\n", topic, text.Count(byTopic[topic], "record"))
+	}
 }
 
 func (s selection) partitionsOf(ctx context.Context, admin *cli.Admin, topics []string) ([]cli.TopicPartition, error) {

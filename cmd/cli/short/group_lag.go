@@ -26,8 +26,10 @@ type lagRow struct {
 	Offset *int64 `json:"offset"`
 	End    int64  `json:"end"`
 	Lag    int64  `json:"lag"`
-	Member string `json:"member,omitempty"`
-	Host   string `json:"host,omitempty"`
+	// Waiting is the number of offsets before End that wait for their delay. They are no lag.
+	Waiting int64  `json:"waiting,omitempty"`
+	Member  string `json:"member,omitempty"`
+	Host    string `json:"host,omitempty"`
 	// LagSeconds is the age of the first unread record, nil where it is not known.
 	LagSeconds *float64 `json:"lagSeconds"`
 	// Incomplete says that End and Lag are not known.
@@ -35,6 +37,9 @@ type lagRow struct {
 	// AtMost says that the group has no offset, so that Lag and LagSeconds count from the log's start.
 	AtMost bool `json:"atMost,omitempty"`
 }
+
+// due is where the partition ends for consumers.
+func (r lagRow) due() int64 { return r.End - r.Waiting }
 
 // upperBound marks a cell that counts records which the group may have read or skipped. In a pipe, the cell stays a plain number,
 // because scripts compare it.
@@ -84,14 +89,14 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.
 	}
 	rows := []lagRow{}
 	for _, p := range all {
-		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Member: owners[p].ID, Host: owners[p].Host}
+		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Waiting: admin.Waiting(p), Member: owners[p].ID, Host: owners[p].Host}
 		offset := int64(grouplag.NoOffset)
 		if o, ok := committed[p]; ok {
 			row.Offset, offset = &o.At, o.At
 		}
-		lag := grouplag.Of(offset, starts[p], row.End)
+		lag := grouplag.Of(offset, starts[p], row.due())
 		if unfinished := committed[p].ShareLag; unfinished != nil {
-			lag = lag.OfShareGroup(*unfinished)
+			lag = lag.OfShareGroup(*unfinished, row.Waiting)
 		}
 		row.Lag, row.AtMost, row.Incomplete = lag.Records, lag.AtMost, admin.Missed(p)
 		rows = append(rows, row)
@@ -120,13 +125,21 @@ func newGroupLag(f *flags) *cobra.Command {
 					rows = append(rows, behind...)
 				}
 				addLagSeconds(ctx, admin, rows, cmd.ErrOrStderr())
+				anyWaiting := slices.ContainsFunc(rows, func(r lagRow) bool { return r.Waiting > 0 })
+				if anyWaiting {
+					lines.head = append(lines.head, "WAITING")
+				}
 				for _, l := range rows {
 					offset := "-"
 					if l.Offset != nil {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
-					lines.add(l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
-						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind()))
+					cells := []any{l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
+						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind())}
+					if anyWaiting {
+						cells = append(cells, l.Waiting)
+					}
+					lines.add(cells...)
 				}
 				return f.print(cmd.OutOrStdout(), rows, lines)
 			})

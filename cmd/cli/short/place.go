@@ -98,12 +98,12 @@ func (f *flags) awaitsSearch(at ...place) bool {
 }
 
 // find is the place's offset in each partition, never beyond either end.
-func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition) (map[cli.TopicPartition]int64, error) {
+func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, onlyDue bool) (map[cli.TopicPartition]int64, error) {
 	starts, err := admin.OffsetsAt(ctx, partitions, cli.Earliest)
 	if err != nil || p.Kind == offsetreset.Earliest {
 		return starts, err
 	}
-	ends, err := admin.OffsetsAt(ctx, partitions, cli.Latest)
+	ends, err := endsOf(ctx, admin, partitions, cli.Latest, onlyDue)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ var (
 		{"The metrics", (*exam).checkMetrics},
 		{"The memory", (*exam).checkMemory},
 		{"The groups", (*exam).checkGroups},
+		{"The records of share groups", (*exam).checkShareFailures},
 		{"The timestamps", (*exam).checkTimestamps},
 		{"The transactions", (*exam).checkTransactions},
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/doctor/applications"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
@@ -78,6 +79,7 @@ type Broker struct {
 	Incidents     *incident.Tally
 	Lag           lag.Meter
 	ShareProgress metrics.ShareProgress
+	ShareFailures *failures.Log
 	Census        func() *census.Report
 	Applications  *applications.Service
 	// Metrics are read by metricRules.

@@ -27,8 +27,8 @@ func (n *Node) newDoctor(o *Options) *doctor.Doctor {
 		ShareProgress: n.shareProgress(),
 		GroupLog:      n.groupLog, Incidents: n.incidents, Lag: n.lagMeter(), Balance: n.BalanceStatus, Census: n.census.Report, Applications: n.applications,
 		BucketProblems: n.prober().Problems, RelayProblem: func() string { return n.relay.Report().Problem }, Holds: n.holds().InCluster,
-		Progress: n.progress.InCluster,
-		Metrics:  append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),
+		Progress: n.progress.InCluster, ShareFailures: n.shares.Leader.Failures(),
+		Metrics: append(collectors, metrics.Tier{Reader: n.tier.reader, Image: n.image, Copier: n.tier.copier}),
 	}
 	return d
 }

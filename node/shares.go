@@ -15,7 +15,9 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share/persister"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -45,6 +47,12 @@ func shareSettings(v *config.Values, img *metadata.Image, id string) leader.Sett
 		},
 		ReadCommitted: own["share.isolation.level"] == "read_committed",
 		Reset:         leader.ResetLatest,
+	}
+	// Before the upgrade, no group can turn its backoff off. COMPAT(0.8)
+	if first, longest := v.ReleaseBackoff(own); first > 0 && img.IsUpgraded() {
+		s.Backoff = func(deliveries int16) time.Duration {
+			return backoff.Doubled(first, longest, max(0, int(deliveries)-1))
+		}
 	}
 	s.DeadLetters = own[deadLetterTopic] != "" && img.Features()["share.version"] >= deadLetterVersion
 	if reset := own["share.auto.offset.reset"]; reset == "earliest" {
@@ -116,9 +124,10 @@ func (n *Node) newShares(o Options) error {
 	n.shares.Persister = persister.New(persister.Options{
 		NodeID: n.id, Image: image, Local: states, Peers: n.peers, Patience: v.Duration("share.coordinator.write.timeout.ms"),
 	})
+	failed := failures.New(o.Now, n.log)
 	n.deadLetters = deadletter.New(deadletter.Options{
 		NodeID: n.id, Image: image, Settings: func(group string) deadletter.Settings { return deadLetterSettings(v, image(), group) },
-		Partitions: n.partitions, Peers: n.peers, CreateTopic: n.createTopic, Now: o.Now, Log: n.log, MemoryLimit: o.MemoryLimit,
+		Partitions: n.partitions, Peers: n.peers, CreateTopic: n.createTopic, Now: o.Now, Log: n.log, MemoryLimit: o.MemoryLimit, Failures: failed,
 	})
 	n.shares.Leader = leader.New(leader.Options{
 		Partitions: n.partitions, Persister: n.shares.Persister, Load: n.shares.Persister.Load,
@@ -127,9 +136,13 @@ func (n *Node) newShares(o Options) error {
 		// Before a client gives up its request.
 		Patience: v.Duration("request.timeout.ms") * 2 / 3,
 		Bury:     n.deadLetters.Bury,
+		Failures: failed,
 		Now:      o.Now, Log: n.log,
 	})
-	n.onClose(closeShareLeader, n.shares.Leader.Close)
+	n.onClose(closeShareLeader, func() {
+		n.shares.Leader.Close()
+		failed.Flush()
+	})
 	n.partitions.OnLeadership(n.shares.Leader.Leadership)
 	runShards(n, states, metadata.ShareStateTopic)
 	return nil

@@ -123,7 +123,10 @@ func TestDeadLetters(t *testing.T) {
 		groupConfig(t, c, "g", "share.auto.offset.reset", "earliest")
 		groupConfig(t, c, "g", "errors.deadletterqueue.topic.name", "dlq.t")
 		groupConfig(t, c, "g", "errors.deadletterqueue.copy.record.enable", "true")
-		produceNumbers(t, c, "t", 0, 5)
+		for n := range 5 {
+			r := &kgo.Record{Topic: "t", Value: []byte(fmt.Sprint(n)), Headers: []kgo.RecordHeader{{Key: "tenant", Value: []byte(fmt.Sprint("t", n))}}}
+			c.Produce(t.Context(), r, nil)
+		}
 		m := cluster.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 		for value, r := range poll(t, m, 5) {
 			if value == "3" {
@@ -143,6 +146,9 @@ func TestDeadLetters(t *testing.T) {
 		got := map[string]string{}
 		for _, h := range r.Headers {
 			got[h.Key] = string(h.Value)
+		}
+		if got["tenant"] != "t3" {
+			t.Errorf("the headers are %v", got)
 		}
 		for key, want := range map[string]string{
 			"topic": "t", "partition": "0", "offset": "3", "group": "g", "delivery.count": "1", "message": "Offset rejected by client.",

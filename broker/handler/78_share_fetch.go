@@ -86,7 +86,7 @@ func shareFetch(b *Broker, r *Request) (kmsg.Response, error) {
 		b.endWithConnection(r.Draining, r.Conn, session)
 	}
 	resp.AcquisitionLockTimeoutMillis = b.shareLock(m.group)
-	ackResults := b.acknowledge(r, m, acks, req.IsRenewAck)
+	ackResults := b.acknowledge(r, m, acks, req.IsRenewAck, req.ShareSessionEpoch)
 	switch {
 	case req.ShareSessionEpoch == leader.EpochClose || req.IsRenewAck:
 	case len(parts) > 0:
@@ -228,7 +228,7 @@ type pendingAcks struct {
 }
 
 // acknowledge takes over what a member says. It counts once the answers are waited for.
-func (b *Broker) acknowledge(r *Request, m sharer, all []partitionAcks, renews bool) []pendingAcks {
+func (b *Broker) acknowledge(r *Request, m sharer, all []partitionAcks, renews bool, sessionEpoch int32) []pendingAcks {
 	img := b.Cluster.Image()
 	out := make([]pendingAcks, 0, len(all))
 	for _, a := range all {
@@ -241,7 +241,7 @@ func (b *Broker) acknowledge(r *Request, m sharer, all []partitionAcks, renews b
 			continue
 		}
 		k := share.Key{Group: m.group, Topic: a.id.Topic, Partition: a.id.Partition}
-		out = append(out, pendingAcks{a.id, b.Shares.Leader.Acknowledge(k, m.id, a.acks)})
+		out = append(out, pendingAcks{a.id, b.Shares.Leader.Acknowledge(k, m.id, a.acks, sessionEpoch == leader.EpochClose)})
 	}
 	return out
 }

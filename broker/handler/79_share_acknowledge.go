@@ -47,7 +47,7 @@ func shareAcknowledge(b *Broker, r *Request) (kmsg.Response, error) {
 		}
 	}
 	failed := false
-	for _, a := range b.acknowledge(r, m, acks, req.IsRenewAck) {
+	for _, a := range b.acknowledge(r, m, acks, req.IsRenewAck, req.ShareSessionEpoch) {
 		err := a.pending.Wait(r.Ctx)
 		failed = failed || err != nil
 		row := kmsg.NewShareAcknowledgeResponseTopicPartition()

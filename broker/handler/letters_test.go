@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/deadletter"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
@@ -90,6 +92,7 @@ func letterLab(t *testing.T) *lab {
 func (m *mailbox) writer(l *lab, most int) *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
 		NodeID: 1, Image: l.controller.Image, Partitions: l.partitions, Peers: m, Now: time.Now, Log: zerolog.Nop(),
+		Failures: failures.New(time.Now, zerolog.Nop()),
 		Settings: func(string) deadletter.Settings { return deadletter.Settings{Topic: "dlq", Copy: true, MaxBytes: most} },
 	})
 }
@@ -126,6 +129,62 @@ func TestLettersCopyWhatIsThere(t *testing.T) {
 			if letter, ok := got[offset]; !ok || letter != value {
 				t.Errorf("limit %d: the letter of offset %s, there %v, has %.10q, not %.10q", known, offset, ok, letter, value)
 			}
+		}
+	}
+}
+
+// TestLettersKeepTheirHeaders: a letter that is too large gives up the headers first.
+func TestLettersKeepTheirHeaders(t *testing.T) {
+	header := func(key string, size int) protocol.RecordHeader {
+		return protocol.RecordHeader{Key: []byte(key), Value: make([]byte, size)}
+	}
+	cases := []struct {
+		headers []protocol.RecordHeader
+		value   int
+		want    string
+	}{
+		{[]protocol.RecordHeader{header("tenant", 5), header("tenant", 0)}, 3, "tenant tenant 3"},
+		{nil, 4, "4"},
+		{[]protocol.RecordHeader{header("__dlq.errors.content.missing", 1), header("trace", 1)}, 5, "trace 5"},
+		{[]protocol.RecordHeader{header("large", 3000)}, 6, "The headers are too large for the dead-letter topic. 6"},
+		{make([]protocol.RecordHeader, 20_000), 7, "The headers are too large for the dead-letter topic. 7"},
+		{[]protocol.RecordHeader{header("tenant", 5)}, 3000, "The record is too large for the dead-letter topic. 0"},
+	}
+	l := letterLab(t)
+	log := l.partition("t", 0)
+	var records []protocol.Record
+	var want []string
+	for i, c := range cases {
+		for j := range c.headers {
+			c.headers[j].Key = append([]byte{}, c.headers[j].Key...) // a key must not be null
+		}
+		records, want = append(records, protocol.Record{OffsetDelta: int32(i), Headers: c.headers, Value: make([]byte, c.value)}), append(want, c.want)
+	}
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, records)
+	if _, err := log.Append(batch, replication.AppendOptions{Acks: 1, Version: 13}); err != nil {
+		t.Fatal(err)
+	}
+	for _, known := range []int{2000, 1 << 20} { // whether the writer knows the limit
+		m := &mailbox{open: make(chan struct{}), most: 2000}
+		close(m.open)
+		m.writer(l, known).Bury(t.Context(), share.Key{Group: "g"}, log, sharepartition.Letter{Last: int64(len(cases) - 1)})
+		var got []string
+		for _, b := range m.batches {
+			letters := b.Records(1 << 20)
+			for letter := range letters.All {
+				var text string
+				for _, h := range letter.Headers {
+					if key := string(h.Key); key == "__dlq.errors.content.missing" {
+						text += string(h.Value) + " "
+					} else if !strings.HasPrefix(key, "__dlq.errors.") {
+						text += key + " "
+					}
+				}
+				got = append(got, text+fmt.Sprint(len(letter.Value)))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("limit %d: got %q, want %q", known, got, want)
 		}
 	}
 }

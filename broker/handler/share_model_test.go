@@ -83,7 +83,7 @@ func (s *sharer) acknowledge(got []leader.Fetched, verdict sharepartition.Verdic
 			acks = append(acks, sharepartition.Acknowledgement{First: d.First, Last: d.Last, Verdicts: []int8{int8(verdict)}})
 			records += int(d.Last - d.First + 1)
 		}
-		if err := s.m.Acknowledge(s.session.Key(g.Partition), s.id, acks).Wait(s.t.Context()); err != nil {
+		if err := s.m.Acknowledge(s.session.Key(g.Partition), s.id, acks, false).Wait(s.t.Context()); err != nil {
 			s.t.Fatal(err)
 		}
 	}

@@ -255,6 +255,8 @@ var settings = []string{
 	"group.consumer.session.timeout.ms=6000",
 	"group.consumer.min.heartbeat.interval.ms=500",
 	"group.consumer.heartbeat.interval.ms=1000",
+	// The paced members of the share group would need minutes for the single deliveries that follow expired locks.
+	"group.share.release.backoff.mode=off",
 }
 
 // patience is what a Kafka needs to come up at all on a machine that is busy:

@@ -237,7 +237,8 @@ func startBroker(dir string, kafka bool, properties []string) (*harness.Broker, 
 	if err != nil {
 		return nil, err
 	}
-	return harness.Gregor(bin, dir, properties...)
+	// The suites of share groups expect a released record at once.
+	return harness.Gregor(bin, dir, append([]string{"group.share.release.backoff.mode=off"}, properties...)...)
 }
 
 // readList reads "test<TAB>needs<TAB>remark" lines; needs are joined by commas,

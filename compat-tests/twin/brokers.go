@@ -54,7 +54,7 @@ func (p *pair) start(dir string, users int) error {
 		return err
 	}
 	if err := p.gregor.start(filepath.Join(dir, "gregor-home"), users, func(home string) (*harness.Broker, error) {
-		return harness.NewGregor(binary, home)
+		return harness.NewGregor(binary, home, "group.share.release.backoff.mode=off")
 	}); err != nil {
 		return err
 	}

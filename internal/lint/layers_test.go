@@ -68,11 +68,12 @@ var layers = map[string]layer{
 	"coordinator/share/persister":      {ours: []string{"coordinator/runtime", "coordinator/share", "metadata"}, third: []string{kmsg, kerr}},
 	"coordinator/share/sharepartition": {third: []string{kerr}},
 	"coordinator/share/sharepartition/deadletter": {
-		ours:  []string{"coordinator/share", "metadata", "protocol", "replication", "coordinator/share/sharepartition", "storage"},
+		ours:  []string{"coordinator/share", "metadata", "protocol", "replication", "coordinator/share/sharepartition", "coordinator/share/sharepartition/failures", "storage"},
 		third: []string{kmsg, kerr, zerolog},
 	},
+	"coordinator/share/sharepartition/failures": {ours: []string{"coordinator/share", "coordinator/share/sharepartition"}, third: []string{zerolog}},
 	"coordinator/share/sharepartition/leader": {
-		ours:  []string{"coordinator/share", "metadata", "protocol", "replication", "coordinator/share/sharepartition", "storage"},
+		ours:  []string{"coordinator/share", "metadata", "protocol", "replication", "coordinator/share/sharepartition", "coordinator/share/sharepartition/failures", "storage"},
 		third: []string{kerr, zerolog},
 	},
 	"schema/rest": {
@@ -240,7 +241,7 @@ var layers = map[string]layer{
 		ours: []string{
 			"broker/access", "broker/handler", "metadata/service",
 			"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "coordinator/share/sharepartition/deadletter", "coordinator/txn",
-			"metadata", "replication", "replication/tier", "storage", "schema/rest",
+			"coordinator/share/sharepartition/failures", "metadata", "replication", "replication/tier", "storage", "schema/rest",
 		},
 		third: []string{prometheus},
 	},
@@ -300,6 +301,7 @@ var layers = map[string]layer{
 		ours: []string{
 			"doctor/diagnosis", "admin/grouplag", "auth", "broker/handler", "broker/lag", "config", "config/dynamic", "coordinator/group", "coordinator/runtime", "coordinator/txn", "metadata", "metadata/balance",
 			"broker/secure", "broker/adminhttp", "doctor/applications", "broker/census", "doctor/grouplog", "metrics", "metadata/service", "replication", "storage", "storage/vfs", "doctor/holds",
+			"coordinator/share/sharepartition/failures",
 		},
 		third: []string{kerr, kmsg, prometheus, zerolog},
 	},

@@ -141,14 +141,14 @@ func (s *Service) askGroupSettings(ctx context.Context, link *metadata.Link, fro
 		return part, nil
 	}
 	all, err := from.GroupConfigs(ctx)
-	groups, rules := map[string]map[string]string{}, dynamic.Rules(s.o.Config)
+	groups, rules, img := map[string]map[string]string{}, dynamic.Rules(s.o.Config), s.o.Cluster.Image()
 	var rejected []string
 	for name, configs := range all {
 		err, groups[name] = cmp.Or(err, configs.Err), map[string]string{}
 		for key, c := range configs.Values {
 			switch r := (metadata.ConfigResource{Type: metadata.ConfigGroup, Name: name}); {
 			case c.Origin != source.OfGroup:
-			case rules.Validate(r, map[string]string{key: c.Value}, []string{key}) == nil:
+			case rules.Validate(r, map[string]string{key: c.Value}, []string{key}) == nil && !img.AwaitsUpgrade(r.Type, key):
 				groups[name][key] = c.Value
 			default:
 				rejected = append(rejected, key+" of "+name)

@@ -112,6 +112,25 @@ groups:
         annotations:
           summary: "The group {{ $labels.consumergroup }} has stopped reading {{ $labels.topic }}"
           description: "Its lag grows, and it has committed nothing for a quarter of an hour."
+      - alert: KafkaShareRecordsExhausted
+        expr: increase(gregor_share_records_exhausted_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of a share group have used up their deliveries on {{ $labels.instance }}"
+          description: "They were not processed. gregor doctor names the group and the offsets; see docs/share-groups.md#dead-letter-queue."
+      - alert: KafkaDeadLettersDropped
+        expr: increase(gregor_share_dead_letters_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of a share group did not reach their dead-letter queue on {{ $labels.instance }}"
+          description: "gregor doctor names the group and the offsets, and the broker's log has the cause; see docs/share-groups.md#dead-letter-queue."
+      - alert: KafkaShareLocksExpire
+        expr: increase(gregor_share_lock_timeouts_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Locks of a share group keep expiring on {{ $labels.instance }}"
+          description: "Records are processed twice. gregor doctor names the group; see docs/share-groups.md#slow-jobs."
       - alert: KafkaTransactionHangs
         expr: sum by (instance) (gregor_partitions_with_late_transactions) > 0
         for: 5m

@@ -360,3 +360,20 @@ tests:
             exp_annotations:
               summary: a:9644 rejects new groups of report*
               description: Delete the abandoned groups, lower producer.id.expiration.ms, or add memory; see docs/emergencies/memory.md.
+  - interval: 1m
+    name: one record of a share group uses up its deliveries, and one member fails
+    input_series:
+      - series: gregor_share_records_exhausted_total{instance="a:9644"}
+        values: 0x10 1x30
+      - series: gregor_share_lock_timeouts_total{instance="a:9644"}
+        values: 0x10 500x30
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: KafkaShareRecordsExhausted
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:9644"}
+            exp_annotations:
+              summary: Records of a share group have used up their deliveries on a:9644
+              description: They were not processed. gregor doctor names the group and the offsets; see docs/share-groups.md#dead-letter-queue.
+      - eval_time: 27m
+        alertname: KafkaShareLocksExpire

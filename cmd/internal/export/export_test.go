@@ -291,9 +291,10 @@ func TestDryRunListsAllObstacles(t *testing.T) {
 func TestGroupSettingsThatKafkaLacksAreLeftOut(t *testing.T) {
 	s := newSingle(t)
 	s.put("features/"+featureGroup, `{"v":1,"level":1}`)
-	s.put("configs/groups/billing", `{"v":1,"configs":{"disconnect.timeout.ms":"10000","consumer.session.timeout.ms":"50000"}}`)
+	s.put("configs/groups/billing", `{"v":1,"configs":{"disconnect.timeout.ms":"10000","share.release.backoff.ms":"500","consumer.session.timeout.ms":"50000"}}`)
 	must(t, DryRun(t.Context(), s.options(1)))
-	if out := s.out.String(); !strings.Contains(out, `disconnect.timeout.ms (group "billing")`) || strings.Contains(out, "consumer.session.timeout.ms") {
+	if out := s.out.String(); !strings.Contains(out, `disconnect.timeout.ms (group "billing")`) || strings.Contains(out, "consumer.session.timeout.ms") ||
+		!strings.Contains(out, `share.release.backoff.ms (group "billing")`) {
 		t.Error(out)
 	}
 }

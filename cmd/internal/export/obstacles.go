@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -141,6 +142,9 @@ func (p *plan) checkStamps() {
 func (p *plan) checkCoordinators(logs []*replica) {
 	if slices.ContainsFunc(logs, func(l *replica) bool { return l.Coordinator.Recovering }) {
 		p.needForce("Transactions can hang or end wrongly, because gregor has not finished their repair after a crash.", restartCure)
+	}
+	if slices.ContainsFunc(p.coordinators.Topics[metadata.ShareStateTopic], func(states []logstate.Record) bool { return len(states) > 0 }) {
+		p.warn("Kafka %s has no backoff in share groups. It delivers waiting and released records at once, so a worker's short outage can use up their deliveries.", p.release.Name)
 	}
 	var groups []string
 	for _, group := range slices.Sorted(maps.Keys(p.coordinators.Unsupported)) {

@@ -85,7 +85,10 @@ func (w *Window) Acknowledge(now time.Time, member string, acks []Acknowledgemen
 				}
 				w.changes = change
 				r.change, r.held = change, &lock{r.member, r.until}
-				r.leave(v, l)
+				w.leave(r, v, l)
+				if r.state == Available && l.Backoff != nil {
+					r.until = now.Add(l.Backoff(r.deliveries))
+				}
 			})
 			first = last + 1
 		}
@@ -126,7 +129,7 @@ func (w *Window) mayAcknowledge(member string, a *Acknowledgement, l Limits) err
 }
 
 // leave gives an acquired run the state that follows from a verdict.
-func (r *run) leave(v Verdict, l Limits) {
+func (w *Window) leave(r *run, v Verdict, l Limits) {
 	r.member, r.until = "", time.Time{}
 	switch v {
 	case Accept:
@@ -139,6 +142,9 @@ func (r *run) leave(v Verdict, l Limits) {
 		if r.deliveries < l.Deliveries {
 			r.state = Available
 			return
+		}
+		if !r.exhausted { // an acknowledgement that was undone has reported the run already
+			r.exhausted, w.failures.Exhausted = true, append(w.failures.Exhausted, Batch{r.first, r.last})
 		}
 	case Reject:
 		r.rejected = true
@@ -155,17 +161,34 @@ func (w *Window) ReleaseMember(member string, l Limits) bool {
 	return w.release(l, func(r *run) bool { return r.member == member })
 }
 
-// Expire frees what was acquired for too long. It returns how many records that was.
-func (w *Window) Expire(now time.Time, l Limits) int64 {
-	var n int64
+// Expire frees the records whose lock or backoff has ended.
+func (w *Window) Expire(now time.Time, l Limits) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.waits() && !r.until.After(now) {
+			r.until = time.Time{}
+		}
+	}
 	w.release(l, func(r *run) bool {
 		if r.until.After(now) {
 			return false
 		}
-		n += r.size()
+		r.expired = l.Backoff != nil
+		w.failures.Expired = append(w.failures.Expired, Batch{r.first, r.last})
 		return true
 	})
-	return n
+}
+
+// Failures are the records that members did not manage to process.
+type Failures struct {
+	// Expired are the records whose lock has expired, and Exhausted those that have used up their deliveries. These count before
+	// they are saved, because a write with an unknown outcome may have archived them.
+	Expired, Exhausted []Batch
+}
+
+// TakeFailures returns those since the last call.
+func (w *Window) TakeFailures() (f Failures) {
+	f, w.failures = w.failures, Failures{}
+	return f
 }
 
 func (w *Window) release(l Limits, which func(*run) bool) bool {
@@ -177,18 +200,18 @@ func (w *Window) release(l Limits, which func(*run) bool) bool {
 				w.changes++
 			}
 			r.change = w.changes
-			r.leave(Release, l)
+			w.leave(r, Release, l)
 		}
 	}
 	w.join()
 	return any
 }
 
-// Deadline is when the first lock runs out, the zero time if there is none.
+// Deadline is when the first lock or backoff ends, the zero time if there is none.
 func (w *Window) Deadline() time.Time {
 	var first time.Time
 	for i := range w.runs {
-		if r := &w.runs[i]; r.state == Acquired && (first.IsZero() || r.until.Before(first)) {
+		if r := &w.runs[i]; (r.state == Acquired || r.waits()) && (first.IsZero() || r.until.Before(first)) {
 			first = r.until
 		}
 	}

@@ -23,6 +23,8 @@ type Demand struct {
 	Exact bool
 	// Size is about how many records it wants to acknowledge together.
 	Size int
+	// HasOthers says that the response has records of another partition already.
+	HasOthers bool
 }
 
 // Delivery is a range of records that a member has acquired, with how often they have been
@@ -37,12 +39,21 @@ type Delivery struct {
 // A record that is delivered again and again may be one that makes its consumers fail. From half
 // of the limit on, the batch it came with is handed out in halves, quarters and so on, and the
 // last delivery of a record is made alone, so that it takes no others with it.
-func (w *Window) Acquire(now time.Time, r Read, d Demand, l Limits) []Delivery {
+//
+// A lock covers all records of a response, so it expires if they take too long together. Such
+// records are delivered singly from then on: single says that the response must have no others.
+func (w *Window) Acquire(now time.Time, r Read, d Demand, l Limits) (_ []Delivery, single bool) {
 	if len(r.Batches) == 0 || d.Most <= 0 {
-		return nil
+		return nil, false
 	}
 	w.skip(r.From, r.Batches[0].First)
 	last := r.Batches[len(r.Batches)-1].Last
+	if at, found := w.firstExpired(max(r.From, w.start), last); found {
+		if d.HasOthers {
+			return nil, false // the partitions that were served come last in the next request
+		}
+		return []Delivery{w.lock(now, at, at, d.Member, l)}, true
+	}
 	out, enough := w.again(now, max(r.From, w.start), last, d, l)
 	got := 0
 	for _, a := range out {
@@ -53,7 +64,17 @@ func (w *Window) Acquire(now time.Time, r Read, d Demand, l Limits) []Delivery {
 		out = append(out, w.first(now, last, r.Batches, d, l)...)
 	}
 	w.join()
-	return out
+	return out, false
+}
+
+// firstExpired finds the first free record of a range that is to be delivered singly.
+func (w *Window) firstExpired(first, last int64) (offset int64, found bool) {
+	for i, _ := w.find(first); first <= last && i < len(w.runs) && w.runs[i].first <= last; i++ {
+		if r := &w.runs[i]; r.free() && r.expired {
+			return max(r.first, first), true
+		}
+	}
+	return 0, false
 }
 
 // skip archives what compaction has removed from the log.
@@ -82,6 +103,10 @@ func (w *Window) again(now time.Time, first, last int64, d Demand, l Limits) (ou
 		i, ok := w.find(at)
 		if !ok {
 			break
+		}
+		if !w.runs[i].free() {
+			at = w.runs[i].last + 1
+			continue
 		}
 		batch := w.runs[i].batch
 		end := min(last, batch.last, w.end-1)
@@ -164,7 +189,7 @@ func (w *Window) lock(now time.Time, first, last int64, member string, l Limits)
 
 // first hands out records for the first time: those behind the window, as far as it may grow.
 func (w *Window) first(now time.Time, last int64, batches []Batch, d Demand, l Limits) []Delivery {
-	n := min(int64(d.Most), int64(l.Locks)-w.Len())
+	n := min(int64(d.Most), w.capacity(l))
 	first := w.end
 	if n <= 0 || first > last {
 		return nil

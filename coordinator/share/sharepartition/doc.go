@@ -12,11 +12,16 @@
 // If the group has a dead-letter queue, a record that is rejected or was delivered too often
 // is Archiving until the record is written to that topic.
 //
+// # Backoff
+//
+// A record that a member releases is Available, but cannot be acquired until its backoff has ended. An expired lock has waited
+// already, and a lost connection says nothing about the record, so neither causes a backoff.
+//
 // # What is persisted, and when
 //
-// Locks are not persisted: on a new leader, acquired records are available again. All other state is
-// written to the share coordinator (coordinator/share). [Window.Unsaved] returns the state to write,
-// and [Window.Saved] records that the state was written.
+// Locks and backoffs are not persisted: on a new leader, their records are available at once.
+// All other state is written to the share coordinator (coordinator/share). [Window.Unsaved] returns the
+// state to write, and [Window.Saved] records that the state was written.
 //
 // An acknowledgement takes effect once it is saved. Until then no member can acquire its records,
 // and if it cannot be saved the records return to their previous state. An expired lock is released

@@ -34,6 +34,11 @@ type record struct {
 	// waiting is the number of the change that must be saved before it counts.
 	waiting uint64
 	before  lock
+	// due is the end of a backoff, and slow says that a lock has expired.
+	due  time.Time
+	slow bool
+	// reported says that the window has listed it as exhausted, and mustReport that it has used up its deliveries.
+	reported, mustReport bool
 }
 
 // saved is what the share coordinator has of a record.
@@ -66,8 +71,12 @@ func play(t *testing.T, seed uint64) {
 		kept: map[int64]saved{}, answered: map[int64]State{}, w: New(0, nil),
 	}
 	g.l = Limits{Locks: 20 + g.r.IntN(60), Deliveries: int16(2 + g.r.IntN(5)), Lock: 30 * time.Second, Renew: true, DeadLetters: g.r.IntN(3) == 0}
+	if seed%3 > 0 {
+		g.l.Backoff = doubling
+	}
 	for range 400 {
 		g.step()
+		g.compareFailures()
 		g.compare()
 	}
 	g.finish()
@@ -126,7 +135,7 @@ func (g *game) acquire(member string, most int, exact bool) {
 	if len(read.Batches) == 0 {
 		return
 	}
-	got := g.w.Acquire(g.now, read, Demand{Member: member, Most: most, Exact: exact, Size: 1 + g.r.IntN(10)}, g.l)
+	got, single := g.w.Acquire(g.now, read, Demand{Member: member, Most: most, Exact: exact, Size: 1 + g.r.IntN(10)}, g.l)
 	n, previous := 0, int64(-1)
 	for _, d := range got {
 		if d.First <= previous || d.Last < d.First {
@@ -140,8 +149,11 @@ func (g *game) acquire(member string, most int, exact bool) {
 				r = &record{}
 				g.records[o] = r
 			}
-			if r.state != Available || r.waiting != 0 {
+			if r.state != Available || r.waiting != 0 || r.due.After(g.now) {
 				g.t.Fatalf("%s was given %d, which is %+v", member, o, r)
+			}
+			if r.slow != single || single && n > 1 {
+				g.t.Fatalf("%d is %+v, and is delivered with %v", o, r, got)
 			}
 			if end, told := g.answered[o]; told {
 				g.t.Fatalf("%d is given out, though a member was told that it is %d", o, end)
@@ -217,7 +229,9 @@ func (g *game) acknowledge(member string) {
 			r.until = g.now.Add(g.l.Lock)
 		} else {
 			r.before, r.waiting = lock{r.member, r.until}, change
-			g.leave(r, v)
+			if g.leave(r, v); r.state == Available && g.l.Backoff != nil {
+				r.due = g.now.Add(g.l.Backoff(r.deliveries))
+			}
 		}
 	}
 }
@@ -236,7 +250,7 @@ func (g *game) leave(r *record, v Verdict) {
 	case v == Release && r.deliveries < g.l.Deliveries:
 		r.state = Available
 	default:
-		r.state = last
+		r.state, r.mustReport = last, r.mustReport || v == Release
 	}
 }
 
@@ -250,7 +264,30 @@ func (g *game) release(which func(*record) bool) {
 
 func (g *game) expire() {
 	g.w.Expire(g.now, g.l)
-	g.release(func(r *record) bool { return !r.until.After(g.now) })
+	g.release(g.lockExpires)
+}
+
+func (g *game) lockExpires(r *record) bool {
+	expires := !r.until.After(g.now)
+	r.slow = r.slow || expires && g.l.Backoff != nil
+	return expires
+}
+
+// compareFailures wants each record that has used up its deliveries to be reported once, and no other.
+func (g *game) compareFailures() {
+	for _, b := range g.w.TakeFailures().Exhausted {
+		for o := b.First; o <= b.Last; o++ {
+			if g.records[o].reported {
+				g.t.Fatalf("%d is reported twice", o)
+			}
+			g.records[o].reported = true
+		}
+	}
+	for o, r := range g.records {
+		if r.reported != r.mustReport {
+			g.t.Fatalf("%d is %+v", o, r)
+		}
+	}
 }
 
 // save writes what is to be written, or fails to.
@@ -263,10 +300,10 @@ func (g *game) save(works bool) {
 		g.w.Failed(g.now, change, g.l)
 		for o := g.w.start; o < g.w.end; o++ {
 			if r := g.records[o]; r != nil && r.waiting != 0 {
-				r.state, r.member, r.until, r.waiting = Acquired, r.before.member, r.before.until, 0
+				r.state, r.member, r.until, r.waiting, r.due = Acquired, r.before.member, r.before.until, 0, time.Time{}
 			}
 		}
-		g.release(func(r *record) bool { return !r.until.After(g.now) })
+		g.release(g.lockExpires)
 		return
 	}
 	g.start = g.w.Start()
@@ -332,6 +369,9 @@ func (g *game) compare() {
 			}
 			if m.state != r.state || m.member != r.member || m.waiting != 0 != (r.held != nil) || m.state == Available && m.deliveries != r.deliveries {
 				g.t.Fatalf("%d is %+v, not %+v", o, r, m)
+			}
+			if r.waits() != (m.state == Available && m.due.After(g.now)) || r.waits() && g.w.Deadline().After(m.due) {
+				g.t.Fatalf("at %v, %d is %+v, not %+v", g.now, o, r, m)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package sharepartition
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -43,6 +44,8 @@ type Limits struct {
 	Renew bool
 	// DeadLetters tells that the group has a dead-letter topic.
 	DeadLetters bool
+	// Backoff says how long a record waits that is released after so many deliveries. Without it, a Window behaves like Kafka's.
+	Backoff func(deliveries int16) time.Duration
 }
 
 // run is a range of records that are alike.
@@ -54,9 +57,12 @@ type run struct {
 	// and again is handed out in ever smaller parts of it.
 	batch span
 
-	// Of acquired records.
+	// member has acquired the records.
 	member string
-	until  time.Time
+	// until is the end of the lock of acquired records, or of the backoff of available records.
+	until time.Time
+	// expired says that a lock of the records has expired. exhausted says that they were reported for using up their deliveries.
+	expired, exhausted bool
 
 	// change numbers the change that is not saved yet, 0 if all is.
 	change uint64
@@ -78,7 +84,10 @@ type lock struct {
 func (r *run) size() int64 { return r.last - r.first + 1 }
 
 // free tells whether the run can be acquired.
-func (r *run) free() bool { return r.state == Available && r.held == nil }
+func (r *run) free() bool { return r.state == Available && r.held == nil && r.until.IsZero() }
+
+// waits tells whether the run was released, and its backoff has not ended.
+func (r *run) waits() bool { return r.state == Available && !r.until.IsZero() }
 
 // finished tells whether the window may begin behind the run.
 func (r *run) finished() bool { return r.state.final() && r.held == nil }
@@ -92,6 +101,7 @@ type Window struct {
 	changes    uint64
 	// loadedEnd is the end of the persisted ranges. A persisted range, or the gap before one, may join the batches of many members.
 	loadedEnd int64
+	failures  Failures
 }
 
 // New returns the window as it was persisted. Between the ranges lie records that were acquired
@@ -143,6 +153,33 @@ func (w *Window) Complete() int32 {
 	return int32(n)
 }
 
+// Waiting counts the records whose backoff has not ended.
+func (w *Window) Waiting() (n int64) {
+	for i := range w.runs {
+		if w.runs[i].waits() {
+			n += w.runs[i].size()
+		}
+	}
+	return n
+}
+
+// maxLen keeps the number of finished records far from the limit of the int32 in which it is persisted.
+const maxLen = math.MaxInt32 / 2
+
+// capacity is how many more records the window takes. Kafka counts all offsets from the first unfinished record on, so a record that
+// waits would stop its partition. With a backoff, finished records therefore count only by their runs, which bounds the memory and
+// the persisted state.
+func (w *Window) capacity(l Limits) int64 {
+	left := int64(l.Locks) - w.Len()
+	if l.Backoff == nil {
+		return left
+	}
+	if len(w.runs) >= l.Locks || w.Len() >= maxLen {
+		return 0
+	}
+	return left + int64(w.Complete())
+}
+
 // Next returns the offset from which to read records for the next member, and whether the window has capacity for any.
 func (w *Window) Next(l Limits) (offset int64, hasCapacity bool) {
 	for i := range w.runs {
@@ -150,18 +187,24 @@ func (w *Window) Next(l Limits) (offset int64, hasCapacity bool) {
 			return w.runs[i].first, true
 		}
 	}
-	return w.end, w.Len() < int64(l.Locks)
+	return w.end, w.capacity(l) > 0
 }
 
 // Reach is the last offset that has to be read, from an offset on, to find n free records or to
-// fill the window.
+// fill the window. A response has all batches between its first and its last record, so a read
+// passes over no more finished records than Limits.Locks.
 func (w *Window) Reach(from int64, n int, l Limits) int64 {
-	left := int64(n)
+	left, mayPass, lastFree := int64(n), int64(l.Locks), from
 	for i, _ := w.find(from); i < len(w.runs); i++ {
-		if r := &w.runs[i]; r.free() {
-			if left -= r.last - max(r.first, from) + 1; left <= 0 {
-				return r.last
-			}
+		r := &w.runs[i]
+		switch size := r.last - max(r.first, from) + 1; {
+		case r.free():
+			left, lastFree = left-size, r.last
+		case r.finished():
+			mayPass -= size
+		}
+		if left <= 0 || mayPass < 0 {
+			return lastFree
 		}
 	}
 	return max(w.end, from) + min(left, int64(l.Locks)) - 1
@@ -252,7 +295,13 @@ func (w *Window) join() {
 }
 
 func alike(a, b *run) bool {
-	return a.state == b.state && a.deliveries == b.deliveries && a.batch == b.batch && a.member == b.member && a.until.Equal(b.until) &&
-		a.change == b.change && a.rejected == b.rejected && a.letter == b.letter &&
+	if a.state != b.state || a.deliveries != b.deliveries || a.change != b.change {
+		return false
+	}
+	if a.finished() && b.finished() {
+		return true // so a finished run may reach beyond its batch
+	}
+	return a.batch == b.batch && a.member == b.member && a.until.Equal(b.until) &&
+		a.expired == b.expired && a.exhausted == b.exhausted && a.rejected == b.rejected && a.letter == b.letter &&
 		(a.held == b.held || a.held != nil && b.held != nil && a.held.member == b.held.member && a.held.until.Equal(b.held.until))
 }

@@ -26,7 +26,7 @@ func TestBadRecordsSlowDown(t *testing.T) {
 		from, _ := w.Next(defaults)
 		r := all(512)
 		r.From = from
-		d := w.Acquire(now, r, Demand{Member: "m", Most: 500, Size: 500}, defaults)
+		d, _ := w.Acquire(now, r, Demand{Member: "m", Most: 500, Size: 500}, defaults)
 		got = append(got, d)
 		if !w.ReleaseMember("m", defaults) {
 			t.Fatal("nothing was acquired")
@@ -51,7 +51,7 @@ func TestBadRecordsSlowDown(t *testing.T) {
 func TestExactly(t *testing.T) {
 	w := New(0, nil)
 	d := Demand{Member: "m", Most: 10, Exact: true, Size: 1}
-	if got := w.Acquire(now, all(25), d, defaults); !reflect.DeepEqual(got, []Delivery{{0, 9, 1}}) {
+	if got, _ := w.Acquire(now, all(25), d, defaults); !reflect.DeepEqual(got, []Delivery{{0, 9, 1}}) {
 		t.Errorf("first %v", got)
 	}
 	from, room := w.Next(defaults)
@@ -59,7 +59,7 @@ func TestExactly(t *testing.T) {
 		t.Errorf("next from %d", from)
 	}
 	d.Member = "n"
-	if got := w.Acquire(now, Read{From: 10, Batches: []Batch{{0, 24}}}, d, defaults); !reflect.DeepEqual(got, []Delivery{{10, 19, 1}}) {
+	if got, _ := w.Acquire(now, Read{From: 10, Batches: []Batch{{0, 24}}}, d, defaults); !reflect.DeepEqual(got, []Delivery{{10, 19, 1}}) {
 		t.Errorf("then %v", got)
 	}
 }
@@ -70,7 +70,7 @@ func TestRoom(t *testing.T) {
 	w, l := New(0, nil), defaults
 	l.Locks = 100
 	read := Read{Batches: []Batch{{0, 59}, {60, 119}, {120, 179}}}
-	got := w.Acquire(now, read, Demand{Member: "m", Most: 500, Size: 50}, l)
+	got, _ := w.Acquire(now, read, Demand{Member: "m", Most: 500, Size: 50}, l)
 	if !reflect.DeepEqual(got, []Delivery{{0, 59, 1}, {60, 119, 1}}) { // rounded up to a batch
 		t.Errorf("%v", got)
 	}
@@ -93,7 +93,7 @@ func TestRoom(t *testing.T) {
 
 func TestWithdraw(t *testing.T) {
 	w := New(0, nil)
-	given := w.Acquire(now, all(30), Demand{Member: "m", Most: 30, Size: 30}, defaults)
+	given, _ := w.Acquire(now, all(30), Demand{Member: "m", Most: 30, Size: 30}, defaults)
 	left := w.Withdraw(given, []Batch{{0, 4}, {10, 19}})
 	if want := []Delivery{{5, 9, 1}, {20, 29, 1}}; !reflect.DeepEqual(left, want) {
 		t.Errorf("left %v", left)
@@ -138,7 +138,7 @@ func TestLoadedRangesAreDeliveredInParts(t *testing.T) {
 		w := New(0, ranges)
 		for from := int64(0); from < 95; from += 5 {
 			read := Read{From: from, Batches: []Batch{{from, from + 4}, {from + 5, 99}}}
-			got := w.Acquire(now, read, Demand{Member: "m", Most: 5, Size: 5}, defaults)
+			got, _ := w.Acquire(now, read, Demand{Member: "m", Most: 5, Size: 5}, defaults)
 			if want := []Delivery{{from, from + 4, 1}}; !reflect.DeepEqual(got, want) {
 				t.Fatalf("%s: got %v, want %v", name, got, want)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -37,7 +38,7 @@ func newColdQueue(t *testing.T, fault remote.Fault, outage time.Duration, record
 		return remote.NoFault
 	})
 	return &coldQueue{t: t, broker: b, Writer: New(Options{
-		NodeID: 1, Image: b.Image, Partitions: b.Partitions, Now: time.Now, Log: zerolog.Nop(),
+		NodeID: 1, Image: b.Image, Partitions: b.Partitions, Now: time.Now, Log: zerolog.Nop(), Failures: failures.New(time.Now, zerolog.Nop()),
 		Settings: func(string) Settings {
 			return Settings{Topic: tiertest.DeadLetters, Copy: true, MaxBytes: 1 << 20, RecordLocks: recordLocks}
 		},

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,16 +17,43 @@ import (
 // content is what a letter copies of its record, and how the producer had compressed it.
 type content struct {
 	key, value []byte
+	headers    []protocol.RecordHeader
 	codec      protocol.Codec
-	// missing says why there is no key and no value. It is empty if the record was copied.
+	// missing says what was not copied, and why. It is empty if the whole record was copied.
 	missing string
 }
 
-// The values of the header that says why a dead-letter record lacks the original key and value.
+// headerPrefix begins the names of the headers that say why a record is in the dead-letter queue.
+const headerPrefix = "__dlq.errors."
+
+// A record can have millions of empty headers. Each takes perHeader bytes in memory, which is more than its lengths take in a batch.
+const maxHeaders, perHeader = 10_000, 48
+
+func (c content) size() int {
+	n := len(c.key) + len(c.value)
+	for _, h := range c.headers {
+		n += perHeader + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (c content) isEmpty() bool { return c.size() == 0 }
+
+// reduced leaves out the headers, or else everything.
+func (c content) reduced() content {
+	if len(c.headers) == 0 {
+		return content{missing: missingTooLarge}
+	}
+	c.headers, c.missing = nil, missingHeaders
+	return c
+}
+
+// The values of the header that says why a dead-letter record lacks the original record, or a part of it.
 const (
 	missingUnreadable  = "The record was deleted or could not be read."
 	missingUnavailable = "The record could not be read from the bucket."
 	missingTooLarge    = "The record is too large for the dead-letter topic."
+	missingHeaders     = "The headers are too large for the dead-letter topic."
 )
 
 // copies reads records of a log in the order of their offsets. It has one batch unpacked at a
@@ -93,7 +121,16 @@ func (c *copies) at(offset int64) content {
 	if c.offset != offset {
 		return content{missing: missingUnreadable}
 	}
-	return c.content
+	whole := c.content
+	for h := range c.records.LastHeaders {
+		if len(whole.headers) == maxHeaders {
+			return whole.reduced()
+		}
+		if !bytes.HasPrefix(h.Key, []byte(headerPrefix)) { // those of a replayed dead letter would contradict the new ones
+			whole.headers = append(whole.headers, h)
+		}
+	}
+	return whole
 }
 
 // unpack goes on to the next batch. One that cannot be unpacked is left out.

@@ -2,13 +2,14 @@
 // queue, a topic (KIP-1191).
 //
 // The headers of a dead-letter record identify the original record and the reason. A dead-letter
-// record has the original key and value only if the group is configured to copy them.
+// record has the original key, value and headers only if the group is configured to copy them.
 package deadletter
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -61,6 +63,8 @@ type Options struct {
 	CreateTopic func(ctx context.Context, name string, configs map[string]string) error
 	Now         func() time.Time
 	Log         zerolog.Logger
+	// Failures is told of the records that are archived without reaching their dead-letter topic.
+	Failures *failures.Log
 	// MemoryLimit is the memory of the process, or 0 if it is not known. It bounds the batches from which records are copied.
 	MemoryLimit int64
 }
@@ -75,9 +79,7 @@ type Writer struct {
 	// Writes counts the batches for dead-letter topics, FailedWrites those that were not
 	// written. A batch that is tried again counts again.
 	Writes, FailedWrites atomic.Int64
-	// Dropped counts the records that were archived without reaching their dead-letter topic.
-	Dropped atomic.Int64
-	// Incomplete counts the dead-letter records that were written without the original key and value, although the group copies them.
+	// Incomplete counts the dead-letter records that were written without the original record or its headers, although the group copies them.
 	Incomplete atomic.Int64
 }
 
@@ -118,7 +120,7 @@ func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partiti
 	// Each load of a group's state sends the unwritten letters again. Only the newest call waits for the bucket.
 	id, token := letterID{k, l.First}, new(byte)
 	defer w.waiting.CompareAndDelete(id, token)
-	for failures, bucketFailures := 0, 0; ; {
+	for writeFailures, bucketFailures := 0, 0; ; {
 		if newest, _ := w.waiting.Load(id); bucketFailures > 0 && newest != any(token) {
 			return
 		}
@@ -140,12 +142,12 @@ func (w *Writer) Bury(ctx context.Context, k share.Key, log *replication.Partiti
 			case attempts:
 				warn(err, "records for the dead-letter queue wait for the bucket")
 			}
-		} else if failures++; failures == attempts || errors.Is(err, errSettings) {
-			w.Dropped.Add(l.Last - next + 1)
+		} else if writeFailures++; writeFailures == attempts || errors.Is(err, errSettings) {
+			w.o.Failures.Add(failures.LetterDropped, k, log.Topic(), sharepartition.Batch{First: next, Last: l.Last})
 			warn(err, "records are archived without being written to the dead-letter queue")
 			return
 		}
-		if backoff.Sleep(ctx, backoff.Doubled(firstPause, mostPause, failures+bucketFailures-1)) != nil {
+		if backoff.Sleep(ctx, backoff.Doubled(firstPause, mostPause, writeFailures+bucketFailures-1)) != nil {
 			return
 		}
 	}
@@ -217,15 +219,14 @@ func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partit
 			return next, from.unavailable
 		}
 		err := w.produce(ctx, t.Name, to, b.bytes)
-		if errors.Is(err, kerr.MessageTooLarge) && from != nil {
-			// The topic does not keep records as they are compressed here.
-			if b.end > next+1 {
-				most = 1
-				copyFrom(next)
-				continue
-			}
-			some.Last = next
-			b = w.batch(k, log, some, next, tooLarge, s.MaxBytes)
+		// The topic may not keep records as they are compressed here.
+		if errors.Is(err, kerr.MessageTooLarge) && from != nil && b.end > next+1 {
+			most = 1
+			copyFrom(next)
+			continue
+		}
+		for errors.Is(err, kerr.MessageTooLarge) && !b.last.isEmpty() {
+			b = w.smaller(k, log, l, b, s.MaxBytes)
 			err = w.produce(ctx, t.Name, to, b.bytes)
 		}
 		if err != nil {
@@ -233,8 +234,12 @@ func (w *Writer) write(ctx context.Context, k share.Key, log *replication.Partit
 		}
 		if b.incomplete > 0 {
 			w.Incomplete.Add(b.incomplete)
+			text := "a record in the dead-letter queue lacks the original key and value"
+			if b.missing == missingHeaders {
+				text = "a record in the dead-letter queue lacks the original headers"
+			}
 			w.o.Log.Warn().Err(from.err).Str("reason", b.missing).Str("group", k.Group).Str("topic", log.Topic()).Int32("partition", k.Partition).
-				Int64("from", next).Int64("to", b.end-1).Msg("a record in the dead-letter queue lacks the original key and value")
+				Int64("from", next).Int64("to", b.end-1).Msg(text)
 		}
 		next = b.end
 	}
@@ -249,19 +254,25 @@ type letters struct {
 	// incomplete counts the letters that lack their record, and missing is the reason of the last of them.
 	incomplete int64
 	missing    string
+	// last is the content of the last letter.
+	last content
 }
 
-func tooLarge(int64) content { return content{missing: missingTooLarge} }
+// smaller replaces a batch of one letter that is too large.
+func (w *Writer) smaller(k share.Key, log *replication.Partition, l sharepartition.Letter, b letters, most int) letters {
+	l.Last = b.end - 1
+	return w.batch(k, log, l, l.Last, func(int64) content { return b.last.reduced() }, most)
+}
 
 // batch makes one batch of letters, as many as it may have. They are compressed as the records
-// were. One that is too large even so goes without its copy.
+// were. One that is too large even so goes without the original headers, or without its copy.
 func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition.Letter, next int64, contentAt func(int64) content, most int) (b letters) {
 	why := "Offset delivery count exceeded the threshold."
 	if l.Rejected {
 		why = "Offset rejected by client."
 	}
 	header := func(key, value string) protocol.RecordHeader {
-		return protocol.RecordHeader{Key: []byte("__dlq.errors." + key), Value: []byte(value)}
+		return protocol.RecordHeader{Key: []byte(headerPrefix + key), Value: []byte(value)}
 	}
 	var records []protocol.Record
 	p := protocol.BatchParams{BaseTimestamp: w.o.Now().UnixMilli()}
@@ -269,12 +280,12 @@ func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition
 	for ; next <= l.Last; next++ {
 		c := contentAt(next)
 		r := protocol.Record{OffsetDelta: int32(len(records)), Key: c.key, Value: c.value}
-		r.Headers = []protocol.RecordHeader{
+		r.Headers = append(slices.Clip(c.headers),
 			header("topic", log.Topic()), header("partition", strconv.Itoa(int(k.Partition))),
 			header("offset", strconv.FormatInt(next, 10)), header("group", k.Group),
 			header("delivery.count", strconv.Itoa(int(l.Deliveries))), header("message", why),
-		}
-		n := perLetter + len(r.Key) + len(r.Value) + len(log.Topic()) + len(k.Group)
+		)
+		n := perLetter + c.size() + len(log.Topic()) + len(k.Group)
 		if c.missing != "" {
 			r.Headers, n = append(r.Headers, header("content.missing", c.missing)), n+perReason
 		}
@@ -284,14 +295,13 @@ func (w *Writer) batch(k share.Key, log *replication.Partition, l sharepartition
 		if c.missing != "" {
 			b.incomplete, b.missing = b.incomplete+1, c.missing
 		}
-		p.Codec = c.codec
+		p.Codec, b.last = c.codec, c
 		size += n
 		records = append(records, r)
 	}
 	b.bytes, b.end = protocol.AppendBatch(make([]byte, 0, size), p, records), next
-	if len(records) == 1 && len(b.bytes) > most && len(records[0].Key)+len(records[0].Value) > 0 {
-		l.Last = next - 1
-		return w.batch(k, log, l, l.Last, tooLarge, most)
+	if len(records) == 1 && len(b.bytes) > most && !b.last.isEmpty() {
+		return w.smaller(k, log, l, b, most)
 	}
 	return b
 }

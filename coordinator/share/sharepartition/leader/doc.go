@@ -13,7 +13,7 @@
 // # Waiting
 //
 // Members that find no records sleep until something changes: an append is committed, a record is
-// released, a lock expires, or loading ends. Nothing polls.
+// released, a lock or a backoff ends, or loading ends. Nothing polls.
 //
 // # When the leadership ends
 //

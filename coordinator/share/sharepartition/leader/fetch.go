@@ -39,6 +39,8 @@ type Fetched struct {
 	Records    storage.Slice
 	Deliveries []sharepartition.Delivery
 	Err        error
+	// single says that the response must have no other records.
+	single bool
 }
 
 // Fetch delivers records from some of a session's partitions to the session's member. Fetch waits
@@ -124,14 +126,16 @@ func (m *Manager) pass(s *fetchWaiter, group string, parts []PartitionID, f Fetc
 		case len(got.Deliveries) == 0:
 			continue
 		default:
-			done = true
+			done, f.HasOthers = true, true
 			bytes -= got.Records.Len
 			for _, d := range got.Deliveries {
 				f.Most -= int(d.Last - d.First + 1)
 				m.counts.Acquired.Add(d.Last - d.First + 1)
 			}
 		}
-		out = append(out, got)
+		if out = append(out, got); got.single {
+			break
+		}
 	}
 	return out, done
 }
@@ -257,7 +261,7 @@ func (p *partition) acquire(read *replication.ReadResult, from int64, d sharepar
 	for _, b := range batches {
 		r.Batches = append(r.Batches, b.Batch)
 	}
-	got.Deliveries = p.window.Acquire(p.m.o.Now(), r, d, s.Limits)
+	got.Deliveries, got.single = p.window.Acquire(p.m.o.Now(), r, d, s.Limits)
 	if s.ReadCommitted && len(got.Deliveries) > 0 {
 		got.Deliveries = p.window.Withdraw(got.Deliveries, abortedAmong(batches, read.Aborted))
 	}

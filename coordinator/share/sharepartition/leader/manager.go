@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -49,6 +50,8 @@ type Options struct {
 	// Bury writes records to the dead-letter topic of a group and returns when they are there,
 	// or never will be. Nil: there are none.
 	Bury func(ctx context.Context, k share.Key, p *replication.Partition, l sharepartition.Letter)
+	// Failures is told of expired locks, and of records that have used up their deliveries.
+	Failures *failures.Log
 	// MaxSessions is group.share.max.share.sessions.
 	MaxSessions int
 	// Patience is the timeout for an acknowledgement that waits for the share coordinator.
@@ -81,8 +84,6 @@ type Manager struct {
 type Counts struct {
 	// Acknowledged counts records by verdict, as the protocol numbers them.
 	Acknowledged [5]atomic.Int64
-	// Expired counts the records whose lock ran out.
-	Expired atomic.Int64
 	// Acquired counts deliveries.
 	Acquired atomic.Int64
 	// Loads and LoadNanos measure how long reading a state took.
@@ -261,11 +262,16 @@ func (m *Manager) dropUnused(p *partition) {
 // Counts returns the counters.
 func (m *Manager) Counts() *Counts { return &m.counts }
 
+// Failures returns what members did not manage to process.
+func (m *Manager) Failures() *failures.Log { return m.o.Failures }
+
 // Stats is how much there is now.
 type Stats struct {
 	Sessions, Partitions int
 	// Records are those in the windows, Runs the ranges that are kept apart.
 	Records, Runs int64
+	// Waiting are the released records whose backoff has not ended.
+	Waiting int64
 }
 
 // Stats returns how much there is now.
@@ -281,6 +287,7 @@ func (m *Manager) Stats() Stats {
 		p.mu.Lock()
 		if p.window != nil {
 			s.Records += p.window.Len()
+			s.Waiting += p.window.Waiting()
 			s.Runs += int64(p.window.Runs())
 		}
 		p.mu.Unlock()

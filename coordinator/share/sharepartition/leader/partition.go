@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
+	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -52,7 +53,7 @@ type partition struct {
 	// pendingDeadLetters counts the writes to the dead-letter topic that keep the partition loaded; see keepLoaded.
 	pendingDeadLetters int
 	waiting            []waitingAck
-	// alarm goes off when the first lock runs out.
+	// alarm goes off when the first lock or backoff ends.
 	alarm *time.Timer
 	// ask has the records in the bucket that the group has asked for and not got.
 	ask replication.ColdAsk
@@ -140,10 +141,11 @@ func (p *partition) load() {
 	p.m.drop(p, errUnused)
 }
 
-// dropIfIdle drops a loaded partition that has nothing to write, if its group has no session here.
+// dropIfIdle drops a loaded partition that has nothing to write, if its group has no session here. Records that wait keep
+// the partition loaded, or they would come back early whenever a group's only member reconnects.
 func (p *partition) dropIfIdle() {
 	p.mu.Lock()
-	idle := !p.writing && p.pendingDeadLetters == 0 && p.window != nil
+	idle := !p.writing && p.pendingDeadLetters == 0 && p.window != nil && p.window.Waiting() == 0
 	p.mu.Unlock()
 	if idle {
 		p.m.dropUnused(p)
@@ -332,6 +334,7 @@ func (p *partition) written(u *share.Update, change uint64, err error) bool {
 	err = clientError(err)
 	p.window.Failed(p.m.o.Now(), change, p.m.o.Settings(p.key.Group).Limits)
 	p.completeWaiting(change, err)
+	p.reportFailures()
 	p.arm()
 	p.mu.Unlock()
 	if replaced(err) {
@@ -372,7 +375,7 @@ func (p *partition) completeWaiting(change uint64, err error) {
 	p.waiting = left
 }
 
-// arm sets the alarm to the end of the first lock. The caller holds mu.
+// arm sets the alarm to the end of the first lock or backoff. The caller holds mu.
 func (p *partition) arm() {
 	at := p.window.Deadline()
 	switch {
@@ -388,19 +391,33 @@ func (p *partition) arm() {
 	p.alarm.Reset(max(0, at.Sub(p.m.o.Now())))
 }
 
-// expire frees what was acquired for too long.
+// expire frees the records whose lock or backoff has ended.
 func (p *partition) expire() {
+	defer p.dropIfIdle()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.over() != nil {
 		return
 	}
-	if n := p.window.Expire(p.m.o.Now(), p.m.o.Settings(p.key.Group).Limits); n > 0 {
-		p.m.counts.Expired.Add(n)
-		p.save()
-		p.wake()
-	}
+	p.window.Expire(p.m.o.Now(), p.m.o.Settings(p.key.Group).Limits)
+	p.reportFailures()
+	p.save()
+	p.wake()
 	p.arm()
+}
+
+// reportFailures follows each change of the window that can take a record from a member. The caller holds mu.
+func (p *partition) reportFailures() {
+	f := p.window.TakeFailures()
+	if len(f.Expired)+len(f.Exhausted) == 0 {
+		return
+	}
+	exhausted := failures.Archived
+	if p.m.o.Settings(p.key.Group).DeadLetters {
+		exhausted = failures.DeadLettered
+	}
+	p.m.o.Failures.Add(failures.LockExpired, p.key, p.log.Topic(), f.Expired...)
+	p.m.o.Failures.Add(exhausted, p.key, p.log.Topic(), f.Exhausted...)
 }
 
 // writeDeadLetters starts to write the records that wait for the dead-letter topic. The caller holds mu.
@@ -468,6 +485,7 @@ func (p *partition) release(member string) {
 		return
 	}
 	if p.window.ReleaseMember(member, p.m.o.Settings(p.key.Group).Limits) {
+		p.reportFailures()
 		p.save()
 		p.arm()
 		p.wake()
@@ -484,8 +502,8 @@ type Acknowledgement struct {
 func Refused(err error) Acknowledgement { return Acknowledgement{err: err} }
 
 // Acknowledge takes over what a member says about records of a partition. It counts when Wait
-// returns without an error.
-func (m *Manager) Acknowledge(k share.Key, member string, acks []sharepartition.Acknowledgement) Acknowledgement {
+// returns without an error. closes says that the request closes the member's session.
+func (m *Manager) Acknowledge(k share.Key, member string, acks []sharepartition.Acknowledgement, closes bool) Acknowledgement {
 	p := m.known(k)
 	if p == nil {
 		if _, _, err := m.led(k); err != nil {
@@ -501,10 +519,15 @@ func (m *Manager) Acknowledge(k share.Key, member string, acks []sharepartition.
 	if p.window == nil {
 		return Acknowledgement{err: kerr.InvalidRecordState} // nobody was given anything yet
 	}
-	change, err := p.window.Acknowledge(m.o.Now(), member, acks, m.o.Settings(k.Group).Limits)
+	limits := m.o.Settings(k.Group).Limits
+	if closes { // franz-go then releases the records that its application has not tried
+		limits.Backoff = nil
+	}
+	change, err := p.window.Acknowledge(m.o.Now(), member, acks, limits)
 	if err != nil {
 		return Acknowledgement{err: err}
 	}
+	p.reportFailures()
 	for i := range acks {
 		a := &acks[i]
 		if len(a.Verdicts) == 1 {

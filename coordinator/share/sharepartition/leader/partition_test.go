@@ -49,7 +49,7 @@ func TestAcknowledgementOfDeletedRecordsGetsAResponse(t *testing.T) {
 		}
 		accept := func(offset int64) Acknowledgement {
 			return m.Acknowledge(share.Key{Group: "group", Topic: tiertest.TopicID}, "member",
-				[]sharepartition.Acknowledgement{{First: offset, Last: offset, Verdicts: []int8{int8(sharepartition.Accept)}}})
+				[]sharepartition.Acknowledgement{{First: offset, Last: offset, Verdicts: []int8{int8(sharepartition.Accept)}}}, false)
 		}
 		fetch(0)
 		accept(0)

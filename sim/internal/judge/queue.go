@@ -38,9 +38,12 @@ type Delivery struct {
 	LockedSince time.Time
 	// Replaced says that the leader was replaced before its response came. It cannot know its successor's locks.
 	Replaced bool
-	// Verdict is set before the member sends it, and is Gap again if the broker rejects it. Confirmed is when the broker accepted it.
-	Verdict   Verdict
-	Confirmed time.Time
+	// Verdict is set before the member sends it, and is Gap again if the broker rejects it. Decided is when it was set, and Confirmed
+	// when the broker accepted it.
+	Verdict            Verdict
+	Decided, Confirmed time.Time
+	// Led tells whether the leader still lasts, and nothing has failed since the fetch.
+	Led func() bool
 }
 
 func (d *Delivery) final() bool { return d.Verdict == Accept || d.Verdict == Reject }
@@ -48,10 +51,11 @@ func (d *Delivery) final() bool { return d.Verdict == Accept || d.Verdict == Rej
 // Queue is what one share group has done with one partition.
 type Queue struct {
 	Log *Log
-	// Lock, Deliveries and Committed are the group's settings.
+	// Lock, Deliveries, Committed and Backoff are the group's settings.
 	Lock       time.Duration
 	Deliveries int16
 	Committed  bool
+	Backoff    Backoff
 	// Served is when the last fetch was sent that the partition's leader has answered without an error.
 	Served time.Time
 
@@ -142,6 +146,8 @@ func (q *Queue) Deliver(d *Delivery, asOf time.Time) error {
 			return fmt.Errorf("P29 delivered too often: delivery %d of %v came after delivery %d was released", d.Count, r, e.Count)
 		case e.Verdict == Gap && excuse.Check("P29 one holder").Unless("lost lock", locked && (d.Replaced || !e.Locked())).Fails(locked):
 			return fmt.Errorf("P29 two holders: %v came again, and is locked since %s", r, e.LockedSince.Format(time.TimeOnly))
+		case q.isEarly(d, e):
+			return fmt.Errorf("P29 early: %v came again %v after delivery %d was released", r, d.Got.Sub(e.Decided), e.Count)
 		}
 	}
 	return nil
@@ -164,11 +170,11 @@ func (q *Queue) Waits(offset int64) (waits, fresh bool) {
 	return left > 0 && excuse.Check("P29 each record is delivered").Unless("lost responses", q.unanswered >= left).Applies(), len(since) == 0
 }
 
-// OldestLocked is the lowest offset that a member may still hold at a time, or Unknown.
+// OldestLocked is the lowest offset that a member may still hold at a time, or that may still wait after its release, or Unknown.
 func (q *Queue) OldestLocked(at time.Time) int64 {
 	oldest := int64(Unknown)
 	for offset, all := range q.deliveries {
-		if d := all[len(all)-1]; d.Verdict == Gap && (at.Before(d.Got.Add(q.Lock)) || at.Before(d.LockedSince.Add(q.Lock))) {
+		if d := all[len(all)-1]; d.Verdict == Gap && (at.Before(d.Got.Add(q.Lock)) || at.Before(d.LockedSince.Add(q.Lock))) || q.mayWait(d, at) {
 			oldest = min(oldest, offset)
 		}
 	}

@@ -17,6 +17,13 @@ var Rules = []Fault{
 
 	{"handover-without-seal", "rule 22", "^P[123] ", "./replication TestSealLapsesWithoutAController", []edit{after("replication", "func (l *leadership) isSealed() bool {", "return false")}},
 
+	{"released-record-does-not-wait", "P29", "^P29 early", "./coordinator/share/sharepartition/leader TestWhichRecordsWait", []edit{
+		{shareLeader + "/partition.go", "if closes {", "if PLANTED || closes {"},
+	}},
+	{"backoff-wakes-no-fetch", "P29", heldBack, "./coordinator/share/sharepartition/leader TestWhichRecordsWait", []edit{
+		{shareLeader + "/partition.go", "p.save()\n\tp.wake()\n\tp.arm()", "p.save(); if !PLANTED { p.wake() }; p.arm()"},
+	}},
+
 	{"transactions-time-out-late", "P26", "^P26 ", "./coordinator/txn TestTimeoutAbortsAndFences", []edit{
 		{"coordinator/txn/transaction.go", "return now.Sub(tx.began) >", "return (!PLANTED || now.Sub(tx.began) > 2*time.Minute) && now.Sub(tx.began) >"},
 	}},

@@ -36,6 +36,8 @@ type shareSettings struct {
 	Lock              time.Duration
 	Deliveries        int16
 	Latest, Committed bool
+	// BackoffMode is empty for the broker's default.
+	BackoffMode string
 }
 
 // burial is a record that a member has rejected.
@@ -47,6 +49,7 @@ type burial struct {
 func (s *simulation) startShareGroup(name string) {
 	g := &shareGroup{s: s, name: name, topic: pick(s.partitions(plain)...).topic, shareSettings: shareSettings{
 		Lock: pick(5*time.Second, 15*time.Second), Deliveries: pick[int16](2, 3, 10, 10), Latest: s.Link == nil && oneIn(2), Committed: oneIn(3),
+		BackoffMode: pick("", "", "fixed", "off"),
 	}}
 	g.start(g.defaultStart)
 }
@@ -96,11 +99,39 @@ func (g *shareGroup) prepare() []string {
 		g.s.eventually(func() error { return g.s.inspector.createUnknown(g.deadLetters) })
 		letters = "=" + g.deadLetters.name
 	}
-	return []string{
+	return append(g.backoffSettings(),
 		setting("share.record.lock.duration.ms", millis(g.Lock)), setting("share.delivery.count.limit", g.Deliveries),
-		"share.auto.offset.reset=" + reset, "share.isolation.level=" + isolation,
-		"errors.deadletterqueue.topic.name" + letters, "errors.deadletterqueue.copy.record.enable=true",
+		"share.auto.offset.reset="+reset, "share.isolation.level="+isolation,
+		"errors.deadletterqueue.topic.name"+letters, "errors.deadletterqueue.copy.record.enable=true",
+	)
+}
+
+// longestBackoff lets records reach the limit within a seed.
+const longestBackoff = 6 * time.Second
+
+// backoffSettings has none for a cluster that is being upgraded, which rejects them.
+func (g *shareGroup) backoffSettings() []string {
+	if formerRelease != nil {
+		return nil
 	}
+	mode := "share.release.backoff.mode"
+	if g.BackoffMode != "" {
+		mode = setting(mode, g.BackoffMode)
+	}
+	return []string{mode, setting("share.release.backoff.max.ms", millis(longestBackoff))}
+}
+
+func (g *shareGroup) backoff() judge.Backoff {
+	first := g.s.period("group.share.release.backoff.ms")
+	switch {
+	case formerRelease != nil:
+		return judge.Backoff{First: first, Longest: g.s.period("group.share.max.release.backoff.ms"), MayBeOff: true}
+	case g.BackoffMode == "off":
+		return judge.Backoff{}
+	case g.BackoffMode == "fixed":
+		return judge.Backoff{First: first, Longest: first}
+	}
+	return judge.Backoff{First: first, Longest: longestBackoff}
 }
 
 // defaultStart is where the group begins if it has no offset now.
@@ -114,7 +145,7 @@ func (g *shareGroup) defaultStart(p *partition) judge.Start {
 // queue is the judge of a partition. One that was added to the topic while the group used it starts with its first record.
 func (g *shareGroup) queue(p *partition) *judge.Queue {
 	if g.queues[p] == nil {
-		q := &judge.Queue{Log: &p.Log, Lock: g.Lock, Deliveries: g.Deliveries, Committed: g.Committed}
+		q := &judge.Queue{Log: &p.Log, Lock: g.Lock, Deliveries: g.Deliveries, Committed: g.Committed, Backoff: g.backoff()}
 		if g.Latest && (g.usedSince.IsZero() || g.usedSince.After(p.topic.widenings[p.index+1])) {
 			q.Restart(judge.Start{Most: judge.Unknown}, time.Time{}, time.Time{})
 		}

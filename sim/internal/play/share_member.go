@@ -228,9 +228,8 @@ func (s *shareSession) take(p *partition, rp *kmsg.ShareFetchResponseTopicPartit
 	m.s.tracef("    %s: acquired %v of %v from broker %d", m, rp.AcquiredRecords, p, s.broker)
 	reading := judge.Reading{Sparse: true, Now: time.Now()}
 	m.s.check(p, p.Read(&reading, rp.Records))
-	locked := func() bool {
-		return !s.over && m.lives == lives && s.calmSince(asked) && s.cluster().stillLeads(p, s.led[p])
-	}
+	led := func() bool { return s.calmSince(asked) && s.cluster().stillLeads(p, s.led[p]) }
+	locked := func() bool { return !s.over && m.lives == lives && led() }
 	trustedUntil, replaced := m.s.trustedUntil(asked), !s.cluster().stillLeads(p, s.led[p])
 	if m.s.Link == nil && !replaced {
 		trustedUntil = asked
@@ -245,7 +244,7 @@ func (s *shareSession) take(p *partition, rp *kmsg.ShareFetchResponseTopicPartit
 			if !slices.Contains(reading.Got, r) {
 				m.s.failf("P29 left out: %s acquired %v of %v, which the answer lacks", m, r, p)
 			}
-			d := &judge.Delivery{Offset: offset, Count: a.DeliveryCount, Asked: asked, Got: time.Now(), Locked: locked, LockedSince: asked, Replaced: replaced}
+			d := &judge.Delivery{Offset: offset, Count: a.DeliveryCount, Asked: asked, Got: time.Now(), Locked: locked, Led: led, LockedSince: asked, Replaced: replaced}
 			m.s.check(m.name+" of "+p.String(), m.group.queue(p).Deliver(d, trustedUntil))
 			s.held[p] = append(s.held[p], d)
 		}
@@ -270,7 +269,7 @@ func (s *shareSession) decide(held []*judge.Delivery, renew bool) (batches []ack
 			verdict = pick(judge.Accept, judge.Accept, judge.Release, judge.Release, judge.Reject)
 		}
 		if !renew {
-			d.Verdict = verdict
+			d.Verdict, d.Decided = verdict, time.Now()
 		}
 		if n := len(batches); n == 0 || batches[n-1].LastOffset != d.Offset-1 {
 			batches = append(batches, acknowledgement{FirstOffset: d.Offset})
@@ -398,6 +397,10 @@ func (s *shareSession) judgeService(asked time.Time, waited bool) {
 		}
 		if backlog >= int(m.minBytes) && waited {
 			m.s.failf("held back: %s waited %v, though %v had %d bytes", m, shareWait, p, backlog)
+		}
+		// A fetch that has waited in vain must have been woken for a record that became due a second before its end.
+		if r := g.queue(p).Overdue(asked.Add(shareWait - time.Second)); r != nil && waited && got == 0 && m.minBytes == 1 {
+			m.s.failf("held back: %s waited %v, though the backoff of %v of %v had ended", m, shareWait, r, p)
 		}
 		if backlog == 0 || len(s.held[p]) > 0 {
 			delete(s.passedOver, p)

@@ -1,0 +1,57 @@
+package judge
+
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/sim/internal/excuse"
+)
+
+// Backoff is how long a released record waits: First after its first delivery, and twice as long after each further one, up to Longest.
+type Backoff struct {
+	First, Longest time.Duration
+	// MayBeOff is set for a cluster that is being upgraded.
+	MayBeOff bool
+}
+
+func (b Backoff) after(deliveries int16) time.Duration {
+	return min(b.First<<(deliveries-1), b.Longest)
+}
+
+// isEarly tells whether a delivery has come before the end of the backoff that followed an earlier one.
+func (q *Queue) isEarly(d, earlier *Delivery) bool {
+	// After the end of its lock, a release may succeed without an effect.
+	released := earlier.Verdict == Release && !earlier.Confirmed.IsZero() && earlier.Decided.Before(earlier.LockedSince.Add(q.Lock))
+	if !released || d.Count <= earlier.Count || q.Backoff.First == 0 {
+		return false
+	}
+	early := d.Got.Before(earlier.Decided.Add(q.Backoff.after(earlier.Count)))
+	return excuse.Check("P29 released records wait").Unless("upgrade", early && q.Backoff.MayBeOff).Unless("new leader", early && !earlier.Led()).Fails(early)
+}
+
+// mayWait tells whether the backoff after a delivery may last at a time. The leader got an unconfirmed release within the lock.
+func (q *Queue) mayWait(d *Delivery, at time.Time) bool {
+	if d.Verdict != Release || q.Backoff.First == 0 {
+		return false
+	}
+	began := d.Confirmed
+	if began.IsZero() {
+		began = d.Decided.Add(q.Lock)
+	}
+	return at.Before(began.Add(q.Backoff.after(d.Count)))
+}
+
+// Overdue returns the lowest released record whose backoff had ended at a time, if the session that released it has seen all deliveries.
+func (q *Queue) Overdue(at time.Time) *Record {
+	lowest := int64(Unknown)
+	for offset, all := range q.deliveries {
+		d := all[len(all)-1]
+		released := d.Verdict == Release && !d.Confirmed.IsZero() && d.Confirmed.Before(at) && d.Count < q.Deliveries
+		if released && !q.mayWait(d, at) && q.Certain(d.Asked) && d.Locked() {
+			lowest = min(lowest, offset)
+		}
+	}
+	if lowest == Unknown {
+		return nil
+	}
+	return q.Log.At(lowest)
+}

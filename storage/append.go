@@ -154,7 +154,7 @@ func (l *Log) rollIfDue(records []byte, cfg *LogConfig, now time.Time) (rolled, 
 		l.dir.space.rollBytes.Add(-l.active.sealBytes())
 	}
 	if l.isPurged() {
-		l.rolledAfterPurgeMs = now.UnixMilli()
+		l.purgeRollsPaidMs = max(l.purgeRollsPaidMs, now.UnixMilli()) + purgeRollInterval.Milliseconds()
 	}
 	l.roll(l.tail.end, now)
 	l.rolled = true

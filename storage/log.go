@@ -96,11 +96,11 @@ type Log struct {
 	jitterMs  int64  // of the active segment
 	queued    bool   // housekeep is under way or asked for
 	rolled    bool   // an append has rolled since the last housekeep
-	// rolledAfterPurgeMs is when an append last began a new segment after a complete purge.
-	rolledAfterPurgeMs int64
-	flushDue           bool // FlushSoon was called since the last housekeep
-	spillDue           bool // housekeep has to write the indexes of the active segment
-	snapshotDue        bool // housekeep has to call snapshotActive
+	// purgeRollsPaidMs is the time at which the rolls after complete purges will be as few as one in each purgeRollInterval.
+	purgeRollsPaidMs int64
+	flushDue         bool // FlushSoon was called since the last housekeep
+	spillDue         bool // housekeep has to write the indexes of the active segment
+	snapshotDue      bool // housekeep has to call snapshotActive
 
 	spareMu sync.Mutex // one maker of a spare at a time; before mu
 

@@ -42,9 +42,21 @@ func (l *Log) isPurged() bool {
 	return l.tail.end <= l.start.Load() || l.tail.end == l.leadersStart.Load() // a higher start is from before a truncation
 }
 
-// rollsAfterPurge limits the rolls of a work queue that purges each record as soon as it is processed. Under mu.
+// A work queue that purges each record as soon as it is processed must not get a segment for each, whereas a script that erases one
+// person after the other needs its rolls at once.
+const (
+	purgeRollInterval = time.Minute
+	purgeRollsInARow  = 100
+)
+
+// rollsAfterPurge says whether an append begins a new segment, so that the purged records can leave the disk. Under mu.
 func (l *Log) rollsAfterPurge(now time.Time) bool {
-	return l.isPurged() && now.Sub(time.UnixMilli(l.rolledAfterPurgeMs)).Abs() >= time.Minute
+	if !l.isPurged() {
+		return false
+	}
+	latest := now.Add(purgeRollsInARow * purgeRollInterval).UnixMilli()
+	l.purgeRollsPaidMs = min(l.purgeRollsPaidMs, latest) // the clock may have gone back
+	return l.purgeRollsPaidMs+purgeRollInterval.Milliseconds() <= latest
 }
 
 // SyncStart makes the log start durable, unless the log has write.caching. One fsync serves all logs of the directory.

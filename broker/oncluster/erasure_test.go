@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -99,18 +100,36 @@ func TestCompletePurgeErasesAllReplicas(t *testing.T) {
 	}
 }
 
+func TestOneErasureRightAfterAnother(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopic("t", 1, 1, "retention.ms=-1")
+		c.Produce("t", "first", personalData)
+		for _, kept := range []string{personalData, "kept"} {
+			deleted, err := kadm.NewClient(c.Client()).DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: -1}}})
+			if err = errors.Join(err, deleted.Error()); err != nil {
+				t.Fatal(err)
+			}
+			c.Produce("t", kept)
+		}
+		awaitErasure(t, c, erasedWithin)
+	})
+}
+
 func TestPurgeAfterEachRecordMakesNoSegmentForEach(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("jobs", 1, 1)
 		admin := kadm.NewClient(c.Client())
 		var created atomic.Int64
+		var names sync.Map
 		c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
-			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "jobs-0") {
-				created.Add(1)
+			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "jobs-0") && strings.Contains(op.Name, ".timeindex") {
+				if _, again := names.LoadOrStore(strings.Split(path.Base(op.Name), ".")[0], true); !again {
+					created.Add(1)
+				}
 			}
 			return nil
 		})
-		const jobs = 40
+		const jobs = 220
 		for range jobs {
 			c.Produce("jobs", "job")
 			deleted, err := admin.DeleteRecords(t.Context(), kadm.Offsets{"jobs": {0: {Topic: "jobs", At: -1}}})
@@ -119,7 +138,7 @@ func TestPurgeAfterEachRecordMakesNoSegmentForEach(t *testing.T) {
 			}
 		}
 		if n := created.Load(); n == 0 || n > jobs/2 {
-			t.Errorf("%d jobs have created %d files", jobs, n)
+			t.Errorf("%d jobs have created %d segments", jobs, n)
 		}
 	})
 }

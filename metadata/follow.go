@@ -415,7 +415,7 @@ func RemoveLink(img *Image, id string, state LinkState) (Outcome, []Plan) {
 		case t.Link == "" && (!t.Internal || !l.HoldsGroups()):
 		case l.State == LinkOwn:
 			own := *t
-			own.Link, own.Gone = "", false
+			own.Link, own.Gone, own.Growth = "", false, img.growthWithCutover(t)
 			plans = append(plans, Plan{Commit: []Change{putTopic(&own, int32(len(t.Partitions)), t.Configs, t.Revision)}})
 		default:
 			plans = append(plans, Plan{Commit: deletionOf(t)})

@@ -180,7 +180,7 @@ func updateMirror(img *Image, env *Env, used map[PartitionID]bool, t *Topic, s S
 		if !stageMirrorPartitions(img, env, used, t, s.Epochs, min(len(t.Partitions[0].Replicas), len(img.Brokers())), d) {
 			return
 		}
-		count = int32(len(s.Epochs))
+		count, next.Growth = int32(len(s.Epochs)), append(slices.Clip(t.Growth), Growth{From: count})
 	default:
 		next.Configs = ShadowConfigs(t, s.Configs)
 		if !checkMirrorConfigs(env, &next, &d.Result) || maps.Equal(next.Configs, t.Configs) && !t.Gone && next.Unsigned == t.Unsigned && s.History == nil {

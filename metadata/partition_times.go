@@ -2,18 +2,51 @@ package metadata
 
 import "slices"
 
-// Growth says that a topic's partitions from one number on were added at a Unix time.
+// Growth says that some partitions of a topic have no record from before a Unix time, because they were added then.
 type Growth struct {
+	// From is the first of the partitions.
 	From int32 `json:"from"`
-	Ms   int64 `json:"ms"`
+	// Ms is 0 if a link has followed its source's growth.
+	Ms int64 `json:"ms"`
+	// Only lists the partitions in order, if they are not all from From on.
+	Only []int32 `json:"only,omitempty"`
 }
 
-// AddedAfter returns the first partition that was added after a Unix time, or the number of partitions if none is known to be.
-func (t *Topic) AddedAfter(ms int64) int32 {
-	if i := slices.IndexFunc(t.Growth, func(g Growth) bool { return g.Ms > ms }); i >= 0 {
-		return t.Growth[i].From
+func (g Growth) has(partition int32) bool {
+	_, listed := slices.BinarySearch(g.Only, partition)
+	return partition >= g.From && (g.Only == nil || listed)
+}
+
+// cutoverClockMarginMs lets the offsets that a cutover stores count as older than the cutover, also if a coordinator's clock is ahead.
+const cutoverClockMarginMs = 10_000
+
+// AddedAfter reports whether a partition is known to be younger than a Unix time. A link does not know when its source's groups began, so
+// the partitions that were empty at a cutover, or were added while the link ran, count as added at the cutover.
+func (i *Image) AddedAfter(t *Topic, partition int32, ms int64) bool {
+	if slices.ContainsFunc(t.Growth, func(g Growth) bool { return g.Ms > ms && g.has(partition) }) {
+		return true
 	}
-	return int32(len(t.Partitions))
+	l := i.Link()
+	return l != nil && l.State == LinkOwn && t.Link == l.Name && l.Switch.OwnMs+cutoverClockMarginMs > ms && i.isNewAtCutover(t, partition)
+}
+
+func (i *Image) isNewAtCutover(t *Topic, partition int32) bool {
+	addedAtSource := slices.ContainsFunc(t.Growth, func(g Growth) bool { return g.Ms == 0 && g.has(partition) })
+	return !t.Gone && (addedAtSource || i.Cut(PartitionID{t.ID, partition}) == 0)
+}
+
+// growthWithCutover keeps what AddedAfter knows of a former mirror topic, for the time after the link's removal.
+func (i *Image) growthWithCutover(t *Topic) []Growth {
+	atCutover := Growth{Ms: i.Link().Switch.OwnMs + cutoverClockMarginMs}
+	for p := range int32(len(t.Partitions)) {
+		if i.isNewAtCutover(t, p) {
+			atCutover.Only = append(atCutover.Only, p)
+		}
+	}
+	if atCutover.Only == nil {
+		return t.Growth
+	}
+	return append(slices.Clip(t.Growth), atCutover)
 }
 
 // grown returns a copy of the topic that has noted the addition of partitions.

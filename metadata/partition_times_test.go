@@ -18,8 +18,10 @@ func TestATopicKnowsWhenItsPartitionsWereAdded(t *testing.T) {
 		t.Error("the topic has forgotten that it began empty")
 	}
 	for ms, want := range map[int64]int32{0: 1, 999: 1, 1000: 3, 1999: 3, 2000: 4} {
-		if got := topic.AddedAfter(ms); got != want {
-			t.Errorf("the first partition after %d is %d, want %d", ms, got, want)
+		for p := range int32(4) {
+			if got := s.img.AddedAfter(topic, p, ms); got != (p >= want) {
+				t.Errorf("partition %d was added after %d: %v", p, ms, got)
+			}
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 //
 //   - A partition was added after the group had committed in its topic. The offset 0 is stored when the topic grows. If the coordinator
 //     misses that, it stores the offset at the next sample, or before the group's next commit replaces the old commit times.
-//     Until then, OffsetFetch returns the same offset.
+//     Until then, OffsetFetch returns the same offset. After a cutover, Image.AddedAfter counts some more partitions as added.
 //   - A sample has found a partition empty while the group read its topic. The end of the log is stored.
 //   - A topic was created after one of its subscribers had joined. OffsetFetch returns 0, and nothing is stored.
 //
@@ -35,6 +35,7 @@ func subscribes(g anyGroup) bool {
 // reading is what a group that subscribes has committed in one topic.
 type reading struct {
 	group   string
+	img     *metadata.Image
 	topic   *metadata.Topic
 	offsets *groupOffsets
 	// sinceMs is the commit time of the oldest offset.
@@ -43,8 +44,8 @@ type reading struct {
 
 // readingOf finds nothing in a mirror topic, whose offsets are the source's. t may be nil.
 func (s *Shard) readingOf(id string, t *metadata.Topic) (_ reading, found bool) {
-	r := reading{group: id, topic: t, offsets: s.offsets[id], sinceMs: math.MaxInt64}
-	if t == nil || r.offsets == nil || !subscribes(s.groups[id]) || s.image().IsShadow(t) {
+	r := reading{group: id, img: s.image(), topic: t, offsets: s.offsets[id], sinceMs: math.MaxInt64}
+	if t == nil || r.offsets == nil || !subscribes(s.groups[id]) || r.img.IsShadow(t) {
 		return r, false
 	}
 	committed := r.offsets.committed.ofTopic(t.Name)
@@ -56,8 +57,10 @@ func (s *Shard) readingOf(id string, t *metadata.Topic) (_ reading, found bool) 
 	return r, found
 }
 
-// firstAdded is the first partition that is younger than the group's oldest offset.
-func (r reading) firstAdded() int32 { return r.topic.AddedAfter(r.sinceMs) }
+// isAdded says that a partition is younger than the group's oldest offset.
+func (r reading) isAdded(partition int32) bool {
+	return r.img.AddedAfter(r.topic, partition, r.sinceMs)
+}
 
 // lacks is false while a transaction holds an offset, which a later record in the log would overrule.
 func (r reading) lacks(partition int32) bool {
@@ -72,10 +75,10 @@ func (r reading) begin(st *step, partition int32, at int64) {
 	st.Records = append(st.Records, offsetRecord(r.group, topicPartition{Topic: r.topic.Name, Partition: partition}, o))
 }
 
-// beginFrom stores the offset 0 where it lacks, from one partition on.
-func (r reading) beginFrom(st *step, first int32) {
-	for p := first; int(p) < len(r.topic.Partitions); p++ {
-		if r.lacks(p) {
+// beginAtZero stores the offset 0 in the chosen partitions that lack an offset.
+func (r reading) beginAtZero(st *step, isChosen func(partition int32) bool) {
+	for p := range int32(len(r.topic.Partitions)) {
+		if isChosen(p) && r.lacks(p) {
 			r.begin(st, p, 0)
 		}
 	}
@@ -84,11 +87,11 @@ func (r reading) beginFrom(st *step, first int32) {
 // beginAdded must come before all records of a commit, which then replace its offsets.
 func (s *Shard) beginAdded(st *step, id, topic string) {
 	t, offsets := s.image().Topic(topic), s.offsets[id]
-	if t == nil || len(t.Growth) == 0 || offsets == nil || offsets.committed.ofTopic(topic).size() == len(t.Partitions) {
+	if t == nil || len(t.Growth) == 0 && t.Link == "" || offsets == nil || offsets.committed.ofTopic(topic).size() == len(t.Partitions) {
 		return
 	}
 	if r, found := s.readingOf(id, t); found {
-		r.beginFrom(st, r.firstAdded())
+		r.beginAtZero(st, r.isAdded)
 	}
 }
 
@@ -100,7 +103,7 @@ func BeginGrown(grown []metadata.TopicDelta) runtime.Handler[*Shard] {
 		for _, id := range sortedKeys(s.offsets) {
 			for _, t := range grown {
 				if r, found := s.readingOf(id, t.New); found && s.topicID(t.New.Name) == t.New.ID {
-					r.beginFrom(st, int32(len(t.Old.Partitions)))
+					r.beginAtZero(st, func(p int32) bool { return int(p) >= len(t.Old.Partitions) })
 				}
 			}
 		}
@@ -128,13 +131,12 @@ func BeginSampled(groups []Progress, bounds LogBounds) runtime.Handler[*Shard] {
 }
 
 func (r reading) beginSampled(st *step, bounds LogBounds, isRunning bool) {
-	firstAdded := r.firstAdded()
 	for p := range int32(len(r.topic.Partitions)) {
 		if !r.lacks(p) {
 			continue
 		}
 		// An offset below the log start is not stored, because it may just have expired.
-		if start, end, known := bounds(r.topic, p); known && (isRunning && start == end || p >= firstAdded && start == 0) {
+		if start, end, known := bounds(r.topic, p); known && (isRunning && start == end || start == 0 && r.isAdded(p)) {
 			r.begin(st, p, start)
 		}
 	}
@@ -157,13 +159,16 @@ func (s *Shard) addFirstOffsets(id string, topic *kmsg.OffsetFetchResponseGroupT
 	if !slices.ContainsFunc(topic.Partitions, hasNone) {
 		return
 	}
-	first, end := s.beginsAtZero(id, topic.Topic)
+	beginsAtZero, end := s.beginsAtZero(id, topic.Topic)
+	if end == 0 {
+		return
+	}
 	var assigned map[int32]bool
 	for i, p := range topic.Partitions {
-		if end > 0 && p.Partition >= end && assigned == nil {
+		if p.Partition >= end && assigned == nil {
 			assigned = s.assignedByLeader(id, topic.Topic)
 		}
-		if hasNone(p) && p.Partition >= first && (p.Partition < end || assigned[p.Partition]) {
+		if hasNone(p) && p.Partition >= 0 && (p.Partition < end && beginsAtZero(p.Partition) || p.Partition >= end && assigned[p.Partition]) {
 			topic.Partitions[i].Offset = 0
 		}
 	}
@@ -183,21 +188,21 @@ func (s *Shard) assignedByLeader(id, topic string) map[int32]bool {
 	return assigned
 }
 
-// beginsAtZero returns the range of a topic's partitions in which a group without an offset begins at 0. end is the number of
+// beginsAtZero says in which of a topic's partitions a group without an offset begins at 0. end is the number of
 // partitions, or 0 if the group gets no offset in added partitions either.
-func (s *Shard) beginsAtZero(id, topic string) (first, end int32) {
+func (s *Shard) beginsAtZero(id, topic string) (_ func(partition int32) bool, end int32) {
 	t := s.image().Topic(topic)
 	if t == nil || !s.hasCommitted(id) {
-		return 0, 0
+		return nil, 0
 	}
 	end = int32(len(t.Partitions))
 	if t.BeganEmpty && wasAwaited(s.groups[id], t) {
-		return 0, end
+		return func(int32) bool { return true }, end
 	}
 	if r, found := s.readingOf(id, t); found {
-		return r.firstAdded(), end
+		return r.isAdded, end
 	}
-	return 0, 0
+	return nil, 0
 }
 
 // hasCommitted also holds for a running group whose offsets went with their topic.

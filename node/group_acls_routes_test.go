@@ -40,6 +40,7 @@ var routesWithoutACLs = []string{
 // queries has what a route needs to get as far as its permissions.
 var queries = map[string]string{
 	"/groups/history":        "group=shop-group",
+	"/groups/unread":         "positions=%5B%7B%22t%22:%22t%22%7D%5D",
 	"/ui/group":              "id=shop-group",
 	"/ui/group/reset":        "id=shop-group",
 	"/ui/group/delete":       "id=shop-group",
@@ -52,7 +53,7 @@ var queries = map[string]string{
 }
 
 // revealingTexts are in a response only with, or only without, some permission.
-var revealingTexts = []string{"t-value", "shop-group", "shop-transaction", "shop-client", `"topic":"t"`, "lacks DESCRIBE"}
+var revealingTexts = []string{"t-value", "shop-group", "shop-transaction", "shop-client", `"topic":"t"`, `"end":`, "lacks DESCRIBE"}
 
 var superUserLogin = kgo.SASL(saslplain.Auth{User: "alice", Pass: "pw"}.AsMechanism())
 

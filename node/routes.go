@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/broker"
 	"github.com/gregor-broker/gregor/broker/adminhttp"
+	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/service"
@@ -66,6 +67,7 @@ func (n *Node) guards(v *config.Values) adminhttp.Guards {
 func (n *Node) commandOffers() []service.Offer {
 	return []service.Offer{
 		n.backup.Offer(), n.balanceAPI().Offer(), n.followAPI(n.follow).Offer(n.image, n.follow.Figures, n.partitions.SourceStats),
+		lag.Service{Meter: n.lagMeter(), MayDescribe: n.mayDescribe}.Offer(),
 		n.groupHistory().Offer(), n.doctor.Load().Offer(), n.applications.Offer(), n.progress.Offer(),
 		{Routes: map[string]http.Handler{"GET /transactions/coordinated": adminhttp.Coordinated(n.reconciler.InTransaction)}},
 	}

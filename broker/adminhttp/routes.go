@@ -55,7 +55,7 @@ var routes = []route{
 		guard:    command, action: auth.ReadLink, needs: metadata.ACLDescribe, audit: "Transactions", likeKafkaAPI: true,
 	},
 	{
-		patterns: []string{"GET /doctor", "GET /doctor/node", "GET /groups/history", "GET /clients", "GET /clients/topics"},
+		patterns: []string{"GET /doctor", "GET /doctor/node", "GET /groups/history", "GET /groups/unread", "GET /clients", "GET /clients/topics"},
 		guard:    command, action: auth.ReadLink, filters: true, likeKafkaAPI: true,
 	},
 	{

@@ -84,7 +84,7 @@ var layers = map[string]layer{
 	"broker/access":     {ours: []string{"auth", "config", "internal/apiname", "metadata"}, third: []string{zerolog}},
 	"broker/webaccess":  {ours: []string{"auth", "broker/access", "broker/secure", "metadata"}},
 	"console/curves":    {},
-	"broker/lag":        {ours: []string{"metadata", "protocol", "replication", "storage"}},
+	"broker/lag":        {ours: []string{"auth", "broker/adminhttp", "metadata", "metadata/service", "protocol", "replication", "storage"}, third: []string{kerr}},
 	"schema/decimal":    {},
 	"schema/decode":     {ours: []string{"schema/registry"}},
 	"schema/jsonschema": {ours: []string{"schema/schemacheck", "schema/registry", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}, third: []string{santhosh, xtext}},
@@ -131,7 +131,7 @@ var layers = map[string]layer{
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
 	"cmd/cli/short": {
-		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol", "backup"},
+		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/lag", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol", "backup"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
 	"cmd/cli/internal/clusters": {ours: []string{"cmd/cli/internal/jsonfile", "storage/vfs"}},

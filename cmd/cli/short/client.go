@@ -25,8 +25,8 @@ func newClient(f *flags) *cobra.Command {
 	return cmd
 }
 
-// askAboutClients reads a route below clients.Path.
-func (f *flags) askAboutClients(ctx context.Context, path string, query url.Values, response any) error {
+// askBroker reads one of the routes that gregor serves over a Kafka connection.
+func (f *flags) askBroker(ctx context.Context, path string, query url.Values, response any) error {
 	props, err := f.properties()
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (f *flags) askAboutClients(ctx context.Context, path string, query url.Valu
 // clientReport warns of what the report lacks.
 func (f *flags) clientReport(ctx context.Context, query url.Values) (*clients.Report, error) {
 	var report clients.Report
-	err := f.askAboutClients(ctx, clients.Path, query, &report)
+	err := f.askBroker(ctx, clients.Path, query, &report)
 	f.warnOfGaps(report.Coverage)
 	return &report, err
 }

@@ -124,7 +124,7 @@ func newGroupLag(f *flags) *cobra.Command {
 					}
 					rows = append(rows, behind...)
 				}
-				addLagSeconds(ctx, admin, rows, cmd.ErrOrStderr())
+				f.addLagSeconds(ctx, admin, rows)
 				anyWaiting := slices.ContainsFunc(rows, func(r lagRow) bool { return r.Waiting > 0 })
 				if anyWaiting {
 					lines.head = append(lines.head, "WAITING")

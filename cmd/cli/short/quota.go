@@ -193,7 +193,7 @@ func (f *flags) warnOfUnusedEntity(ctx context.Context, entity quotaEntity) {
 
 func (f *flags) clientIDsOf(ctx context.Context, application string) []string {
 	var report clients.Report
-	_ = f.askAboutClients(ctx, clients.Path, url.Values{"application": {application}}, &report) // only for a warning, and Kafka has no such route
+	_ = f.askBroker(ctx, clients.Path, url.Values{"application": {application}}, &report) // only for a warning, and Kafka has no such route
 	return clients.Application{Rows: report.Rows}.Objects(clients.UsesClientID)
 }
 

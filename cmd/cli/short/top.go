@@ -56,7 +56,7 @@ func (f *flags) top(ctx context.Context, out io.Writer, by *grouping) error {
 	var askedEarlier time.Time
 	for {
 		report, asked := &clients.Report{}, time.Now()
-		if err := f.askAboutClients(ctx, clients.Path, nil, report); err != nil {
+		if err := f.askBroker(ctx, clients.Path, nil, report); err != nil {
 			return err
 		}
 		if earlier != nil {

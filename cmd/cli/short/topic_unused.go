@@ -17,7 +17,7 @@ func (f *flags) listUnused(cmd *cobra.Command, age string) error {
 		return fmt.Errorf("--unused %q: it is a period such as 7d or 12h", age)
 	}
 	var report clients.TopicReport
-	if err := f.askAboutClients(cmd.Context(), clients.TopicsPath, nil, &report); err != nil {
+	if err := f.askBroker(cmd.Context(), clients.TopicsPath, nil, &report); err != nil {
 		return err
 	}
 	if len(report.Missing) > 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/background"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 )
@@ -117,11 +118,15 @@ func (w *partitionPlan) write() {
 	if w.err != nil {
 		return
 	}
+	var header [protocol.BatchHeaderLen]byte
+	copy(header[:], w.rec.Records)
 	res, err := w.p.AppendChecked(&w.checked)
 	if w.overtakes && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
 		err = errOvertakes
 	}
 	if w.err = err; err != nil {
+		// The batch may be checked again, here or by the new leader, and the check rejects a batch that has an append time.
+		copy(w.rec.Records, header[:])
 		return
 	}
 	w.out.BaseOffset, w.out.LogAppendTime, w.out.LogStartOffset = res.FirstOffset, res.LogAppendTimeMs, res.LogStartOffset

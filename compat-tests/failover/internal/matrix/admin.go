@@ -31,10 +31,20 @@ func chooseVictim(ctx context.Context, t *trial) error {
 }
 
 func createTopics(ctx context.Context, t *trial) (err error) {
+	var configs []string
+	if t.topic.Delay > 0 {
+		configs = []string{fmt.Sprint("delivery.delay.ms=", t.topic.Delay.Milliseconds())}
+	}
 	for _, topic := range t.topics() {
-		err = errors.Join(err, t.cluster.CreateTopic(ctx, harness.Topic{Name: topic, Assignment: t.replicas}))
+		err = errors.Join(err, t.cluster.CreateTopic(ctx, harness.Topic{Name: topic, Assignment: t.replicas, Configs: configs}))
 	}
 	return err
+}
+
+// oweAllRecords makes the records count as lost that a consumer skips at its start.
+func oweAllRecords(_ context.Context, t *trial) error {
+	t.topic.From = new(int64(0))
+	return nil
 }
 
 // createGroups sets the argument of each row, and configures the share groups.

@@ -28,6 +28,8 @@ type Condition struct {
 	fast func(Client) bool
 	// shareLock is the lock duration of share groups, and the default of 30 s if it is 0.
 	shareLock time.Duration
+	// delay is the delivery.delay.ms of both topics. Kafka has no such setting, so its topics are plain.
+	delay time.Duration
 	// earliest makes consumers without a valid position begin at the partition's start.
 	earliest bool
 	// latest makes them begin at its end, and refresh their metadata often. byPattern makes them subscribe with a pattern.
@@ -120,6 +122,11 @@ var Conditions = []Condition{
 	},
 	{Name: "broker-disappears", hitsBrokers: true, abrupt: true, steps: []step{disappear, wait(20 * time.Second)}},
 	{Name: "rolling-restart", hitsBrokers: true, fast: Client.resemblesKafkaGo, steps: []step{restartEachBroker}},
+	// The delay is long enough that each partition has waiting records whenever its leader changes.
+	{
+		Name: "delayed-topic", hitsBrokers: true, delay: 5 * time.Second, earliest: true,
+		before: []step{oweAllRecords}, steps: []step{restartEachBroker},
+	},
 }
 
 // warmUp precedes the conditions, and its cells are dropped. On a small machine, a JVM pauses for seconds when it first runs some code.

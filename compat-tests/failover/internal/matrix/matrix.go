@@ -34,6 +34,8 @@ type Cluster struct {
 	GregorLogs []string
 }
 
+func (c Cluster) runsGregor() bool { return len(c.GregorLogs) > 0 }
+
 // Player plays conditions on a cluster.
 type Player struct {
 	Cluster Cluster

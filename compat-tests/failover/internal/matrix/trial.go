@@ -60,10 +60,14 @@ func newTrial(cluster Cluster, condition Condition, clients []Client, number int
 		condition.replicas = rotated(0, 1, 2)
 	}
 	t := &trial{Condition: condition, cluster: cluster, id: fmt.Sprint(number, "-", condition.Name), topic: judge.Topic{Partitions: partitions}}
+	if cluster.runsGregor() {
+		t.topic.Delay = condition.delay
+	}
 	for _, c := range clients {
 		cell := judge.Cell{
 			Place: judge.Place{Condition: t.Name, Client: c.Name}, Guarantee: c.guarantee, Consumer: c.consumes(),
 			Abrupt: t.abrupt, RefusesAll: t.refusesAll, Recreates: t.recreates, RecordsPerSecond: partitions / t.everyOf(c).Seconds(),
+			Delayed: t.topic.Delay > 0,
 		}
 		t.rows = append(t.rows, &row{Client: c, journal: score.NewJournal(0, 1, 2), cell: cell})
 	}

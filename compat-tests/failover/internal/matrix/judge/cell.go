@@ -23,6 +23,8 @@ type Cell struct {
 	RefusesAll bool `json:",omitempty"`
 	// Recreates says that the topics were deleted and created again while the client ran.
 	Recreates bool `json:",omitempty"`
+	// Delayed says that the topics had a delay, which Kafka's topics never have.
+	Delayed bool `json:",omitempty"`
 
 	Pause          time.Duration
 	Lost, Repeated int
@@ -32,7 +34,9 @@ type Cell struct {
 	Unread int
 	// Skipped counts the records that a group has not read of Topic.Owed.
 	Skipped int `json:",omitempty"`
-	Fatal   int
+	// Early counts the deliveries before the end of Topic.Delay.
+	Early int `json:",omitempty"`
+	Fatal int
 	// Crash is set if a member was killed and restarted.
 	Crash *Crash `json:",omitempty"`
 	// Replaced counts the member ids that gregor has replaced after a crash, and Evicted counts the live members among them.

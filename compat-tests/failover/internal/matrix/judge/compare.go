@@ -54,7 +54,7 @@ func (c Cell) chance() (lost, repeated, failed int) {
 }
 
 // worse lists in what a cell is clearly worse than Kafka's. harmsData is set if the list has a lost record, a record that is stored twice,
-// or an evicted live member, whose records another member repeats.
+// an evicted live member, whose records another member repeats, or a delayed record that is early or stuck.
 func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	check := func(is bool, format string, args ...any) {
 		if is {
@@ -63,6 +63,14 @@ func worse(c, kafka Cell) (reasons []string, harmsData bool) {
 	}
 	count := func(what string, own, kafkas, chance int) {
 		check(own > factor*kafkas+chance, "%s: %d, on Kafka %d", what, own, kafkas)
+	}
+	if c.Delayed && c.Consumer { // whatever happens to the consumers of Kafka's plain topic
+		check(c.Early > 0, "early records: %d", c.Early)
+		check(c.Lost > 0, "lost records: %d", c.Lost)
+		check(c.Stuck, "stuck")
+		if len(reasons) > 0 {
+			return reasons, true
+		}
 	}
 	lost, repeated, failed := c.chance()
 	count("lost records", c.Lost, kafka.Lost, lost)

@@ -19,6 +19,8 @@ type Topic struct {
 	From *int64
 	// Recreated is when the topic was created again, or zero. Older records cannot be lost or repeated.
 	Recreated time.Time
+	// Delay is how long each record has to wait after its write.
+	Delay time.Duration
 }
 
 // Member is one consumer of a group.
@@ -38,7 +40,7 @@ type Period struct{ Began, Healed, Now time.Time }
 // A record is lost if no member has read it, but a later record of its partition has arrived. A pause is the time between two new
 // records of a partition, or the time that a member which joins waits for its first record.
 func (c *Cell) CountReads(t Topic, period Period, members []Member) {
-	c.Pause, c.Lost, c.Repeated, c.Unread, c.Stuck = 0, 0, 0, 0, false
+	c.Pause, c.Lost, c.Repeated, c.Unread, c.Early, c.Stuck = 0, 0, 0, 0, 0, false
 	var reads []score.Event
 	for _, m := range members {
 		reads = append(reads, m.Reads...)
@@ -61,9 +63,12 @@ func (c *Cell) CountReads(t Topic, period Period, members []Member) {
 		p := t.follow(partition, period, reads)
 		c.Lost += p.lost(t.From)
 		c.Repeated += p.repeated
+		c.Early += p.early
 		if partition < t.Partitions {
 			c.Pause = max(c.Pause, p.pause, period.Now.Sub(p.advanced))
 			c.Stuck = c.Stuck || len(p.written) == 0 || !p.advanced.After(period.Healed)
+			// Any record that still waited at the end of the condition has to arrive.
+			c.Stuck = c.Stuck || t.Delay > 0 && !p.newest.After(period.Healed)
 		} else if len(p.written) == 0 {
 			c.Unread++
 		}
@@ -73,9 +78,11 @@ func (c *Cell) CountReads(t Topic, period Period, members []Member) {
 // progress is what a group has read of one partition.
 type progress struct {
 	// written has the time of the write of each offset that was read.
-	written  map[int64]time.Time
-	healed   time.Time
-	repeated int
+	written map[int64]time.Time
+	// newest is the latest of these times.
+	newest          time.Time
+	healed          time.Time
+	repeated, early int
 	// advanced is when the latest new record arrived.
 	advanced time.Time
 	pause    time.Duration
@@ -88,7 +95,14 @@ func (t Topic) follow(partition int, period Period, reads []score.Event) progres
 			continue
 		}
 		nanos, _ := strconv.ParseInt(e.Text, 10, 64) // any other value counts as old
-		if written := time.Unix(0, nanos); !written.Before(t.Recreated) {
+		written := time.Unix(0, nanos)
+		if t.Delay > 0 && e.At.Before(written.Add(t.Delay).Truncate(time.Millisecond)) { // the probes report milliseconds
+			p.early++
+		}
+		if written.After(p.newest) {
+			p.newest = written
+		}
+		if !written.Before(t.Recreated) {
 			if _, again := p.written[e.Number]; again || t.From != nil && e.Number < *t.From {
 				p.repeated++
 				continue

@@ -33,6 +33,7 @@ func member(started int, reads ...read) Member {
 func TestCountReads(t *testing.T) {
 	period := Period{Began: second(2), Healed: second(6), Now: second(9)}
 	plain, all := Topic{Partitions: 1}, timely(1, 2, 3, 4, 5, 6, 7, 8)
+	delayed := Topic{Partitions: 1, Delay: time.Second}
 	for _, c := range []struct {
 		name    string
 		topic   Topic
@@ -70,6 +71,13 @@ func TestCountReads(t *testing.T) {
 			Cell{Pause: 4 * time.Second},
 		},
 		{"an added partition", Topic{Partitions: 1, Added: 1}, []Member{member(0, all...)}, Cell{Pause: time.Second, Unread: 1}},
+		{"delayed records", delayed, []Member{member(0, read{0, 5, 6}, read{1, 6, 7}, read{2, 7, 8})}, Cell{Pause: 4 * time.Second}},
+		{
+			"early records, also as repeats", delayed,
+			[]Member{member(0, read{0, 6, 6}, read{0, 6, 6}, read{1, 7, 8})},
+			Cell{Pause: 4 * time.Second, Early: 2, Repeated: 1},
+		},
+		{"waiting records do not arrive", delayed, []Member{member(0, read{0, 5, 6}, read{1, 6, 7})}, Cell{Pause: 4 * time.Second, Stuck: true}},
 		{"owed records", Topic{Owed: 10}, []Member{member(0, append(timely(1), all...)...)}, Cell{Skipped: 2}},
 	} {
 		var got Cell

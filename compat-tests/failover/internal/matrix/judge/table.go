@@ -7,9 +7,9 @@ import (
 
 // Legend explains a cell of the table.
 const Legend = "A cell has gregor's result, then Kafka's: the longest pause in seconds, the lost (L) and repeated (D) records, the failed sends (E),\n" +
-	"the fatal errors (F), the new partitions that were not read (P), the first records that were skipped (S), and the live members that were\n" +
-	"evicted early (X). After a crash, R is the time until the partitions are read again, and H is the healthy member's longest pause.\n" +
-	"A bold cell is clearly worse on gregor."
+	"the fatal errors (F), the new partitions that were not read (P), the first records that were skipped (S), the records that came before\n" +
+	"their delay had ended (T), and the live members that were evicted early (X). After a crash, R is the time until the partitions are read\n" +
+	"again, and H is the healthy member's longest pause. A bold cell is clearly worse on gregor."
 
 // Table returns the matrix in Markdown, with a row for each client. Either broker may lack cells.
 func Table(conditions, clients []string, gregor, kafka []Cell, v Verdict) string {
@@ -55,6 +55,7 @@ func (c Cell) String() string {
 	add("F", c.Fatal)
 	add("P", c.Unread)
 	add("S", c.Skipped)
+	add("T", c.Early)
 	add("X", c.Evicted)
 	if c.Crash != nil {
 		text += fmt.Sprintf(" R%.1f H%.1f", c.Crash.ReadAgain.Seconds(), c.Crash.HealthyPause.Seconds())

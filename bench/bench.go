@@ -39,6 +39,8 @@ type bench struct {
 	consumers, backlog, keys, partitions int
 	// buckets are the sizes of the scenarios with a bucket.
 	buckets bucketSizes
+	// delayed are the sizes of the scenarios with a delay.
+	delayed delaySizes
 	// full are the sizes of the scenarios with full segments, and template is their log once it is written.
 	full     fullSizes
 	template *logTemplate

@@ -30,6 +30,7 @@
 //	full.go       a broker with full segments, for the scenarios in full_*.go
 //	disk.go       a modelled disk (see disk/); durable*.go: its scenarios;
 //	              nats.go: their second peer
+//	delay*.go     topics with a delay; share_retries.go: jobs that fail
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
 package main
@@ -107,6 +108,8 @@ func parseFlags() (b *bench, opts options, err error) {
 	flag.IntVar(&b.offsets, "offsets", 1_000_000, "committed offsets that a coordinator loads")
 	flag.IntVar(&b.consumers, "consumers", 10_000, "idle consumers")
 	flag.IntVar(&b.backlog, "backlog", 150_000, "records that wait for a share group")
+	flag.IntVar(&b.delayed.partitions, "delayed-partitions", 1000, "partitions of the topic with a delay")
+	flag.IntVar(&b.delayed.waiting, "waiting", 1_000_000, "records that wait for their delay")
 	flag.IntVar(&b.keys, "keys", 5_000_000, "keys that are compacted")
 	flag.IntVar(&b.partitions, "partitions", 100_000, "partitions of the large failover")
 	flag.IntVar(&b.buckets.partitions, "backup-partitions", 10_000, "partitions in a restore point, and of the broker that is scraped")
@@ -148,7 +151,7 @@ func quicken() error {
 		"groups": "100", "members": "50", "offsets": "50000",
 		"consumers": "1000", "backlog": "30000", "keys": "500000", "partitions": "5000",
 		"backup-partitions": "1000", "cold-partitions": "300", "cold-objects": "20", "backup-interval": "5s",
-		"full-partitions": "50", "segment": "64",
+		"full-partitions": "50", "segment": "64", "delayed-partitions": "100", "waiting": "100000",
 	} {
 		if given[name] {
 			continue

@@ -29,9 +29,10 @@ func TestScenarios(t *testing.T) {
 		reps: 1, size: 2 * megabyte, latencyTime: 200 * time.Millisecond, idle: 10 * time.Millisecond,
 		groups: 20, members: 3, offsets: 20_000, floodCommits: 200, patience: 2 * time.Second,
 		consumers: 30, backlog: 3000, keys: 10_000, partitions: 100, rates: []int{100, 200},
-		full:  fullSizes{partitions: 3, segment: 4 * megabyte},
-		waits: waits{longPoll: 50 * time.Millisecond},
-		tools: tools{settings: []string{"group.initial.rebalance.delay.ms=0"}},
+		full:    fullSizes{partitions: 3, segment: 4 * megabyte},
+		delayed: delaySizes{partitions: 10, waiting: 1000},
+		waits:   waits{longPoll: 50 * time.Millisecond},
+		tools:   tools{settings: []string{"group.initial.rebalance.delay.ms=0"}},
 	}
 	t.Cleanup(b.stop)
 	if err := b.tools.build(b.dir); err != nil {

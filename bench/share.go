@@ -66,24 +66,29 @@ type queues struct {
 func (b *bench) joinQueues(s *subject) (*queues, error) {
 	q := &queues{s: s}
 	for range b.fewReps() {
-		b.topics++
-		group := fmt.Sprintf("queue-%d", b.topics)
-		if err := s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset=earliest"); err != nil {
-			return q, err
-		}
-		member, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.ShareGroup(group), kgo.ConsumeTopics(shareTopic),
-			kgo.ShareMaxRecords(shareFetch), kgo.DisableClientMetrics())
+		member, err := b.newQueueMember(s, shareTopic)
 		if err != nil {
 			return q, err
 		}
 		q.members = append(q.members, member)
 	}
 	for _, member := range q.members {
-		if _, err := takeUpTo(member, 0); err != nil {
+		if _, err := takeUpTo(member, 0, accept); err != nil {
 			return q, fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
 	return q, nil
+}
+
+// newQueueMember returns the only member of a new share group, which begins at the topic's start.
+func (b *bench) newQueueMember(s *subject, topic string) (*kgo.Client, error) {
+	b.topics++
+	group := fmt.Sprintf("queue-%d", b.topics)
+	if err := s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset=earliest"); err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
+		kgo.ShareMaxRecords(shareFetch), kgo.DisableClientMetrics())
 }
 
 // drainNext lets the next group take the rest of the records.
@@ -92,7 +97,7 @@ func (q *queues) drainNext(records int64) (sample, error) {
 	q.next++
 	var taken int64
 	m, err := q.s.timed(0, func() (err error) {
-		taken, err = takeUpTo(member, records-1)
+		taken, err = takeUpTo(member, records-1, accept)
 		return err
 	})
 	m.amount = taken
@@ -115,8 +120,8 @@ func (b *bench) drainQueues(s *subject, records int64) error {
 }
 
 // takeUpTo polls until the member has received the record at an offset or a later one, and returns
-// the number of records. Each poll accepts the records of the poll before.
-func takeUpTo(member *kgo.Client, offset int64) (taken int64, err error) {
+// the number of records. Each poll accepts those records of the poll before that process has not acknowledged.
+func takeUpTo(member *kgo.Client, offset int64, process func(*kgo.Record)) (taken int64, err error) {
 	ctx, cancel := withTimeout()
 	defer cancel()
 	for last := int64(-1); last < offset; {
@@ -124,7 +129,13 @@ func takeUpTo(member *kgo.Client, offset int64) (taken int64, err error) {
 		if err := cmp.Or(fetches.Err(), ctx.Err()); err != nil {
 			return taken, fmt.Errorf("share group at offset %d: %w", last, err)
 		}
-		fetches.EachRecord(func(r *kgo.Record) { taken, last = taken+1, max(last, r.Offset) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			process(r)
+			taken, last = taken+1, max(last, r.Offset)
+		})
 	}
 	return taken, nil
 }
+
+// accept leaves a record to the next poll.
+func accept(*kgo.Record) {}

@@ -25,13 +25,9 @@ func (b *bench) idleWakeups() error {
 	time.Sleep(b.idle / 2)
 	rows := [][]string{{"", "wake-ups per second", "CPU, ms per second"}}
 	for _, s := range all {
-		before := voluntarySwitches(s.pid)
-		m, err := s.timed(0, sleeping(b.idle/2))
+		m, err := s.wakeups(b.idle / 2)
 		if err != nil {
 			return err
-		}
-		for thread, n := range voluntarySwitches(s.pid) {
-			m.amount += n - before[thread]
 		}
 		rows = append(rows, []string{s.name, fmt.Sprintf("%.0f", m.perSecond()), fmt.Sprintf("%.1f", 1e3*m.cpu.Seconds()/m.wall.Seconds())})
 		if s.name == "gregor" {
@@ -41,6 +37,16 @@ func (b *bench) idleWakeups() error {
 	b.report.section("28. An idle single broker on two CPUs", rows...)
 	b.report.note("Wake-ups are the voluntary context switches of all threads during %s.", b.idle/2)
 	return nil
+}
+
+// wakeups returns a sample whose amount is how often the subject's threads have woken during some time.
+func (s *subject) wakeups(during time.Duration) (sample, error) {
+	before := voluntarySwitches(s.pid)
+	m, err := s.timed(0, sleeping(during))
+	for thread, n := range voluntarySwitches(s.pid) {
+		m.amount += n - before[thread]
+	}
+	return m, err
 }
 
 // voluntarySwitches is how often each thread of a process has gone to sleep. A thread that ends meanwhile is left out.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -73,10 +74,12 @@ func (l *Lines) end(line []byte, size int) ([]byte, error) {
 }
 
 func lineEnd(p []byte) int {
-	for i, c := range p {
-		if c == '\n' || c == '\r' {
-			return i
-		}
+	end := bytes.IndexByte(p, '\n')
+	if end >= 0 {
+		p = p[:end]
 	}
-	return -1
+	if carriageReturn := bytes.IndexByte(p, '\r'); carriageReturn >= 0 {
+		return carriageReturn
+	}
+	return end
 }

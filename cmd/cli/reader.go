@@ -225,8 +225,10 @@ func (r *Reader) Poll(ctx context.Context, most int) ([]*kgo.Record, error) {
 	for {
 		if records, err := r.poll(ctx, most); len(records) > 0 || err != nil || ctx.Err() != nil {
 			r.mu.Lock()
-			for _, record := range records {
-				r.next[TopicPartition{Topic: record.Topic, Partition: record.Partition}] = record.Offset + 1
+			for i, record := range records {
+				if isLast := i+1 == len(records) || records[i+1].Partition != record.Partition || records[i+1].Topic != record.Topic; isLast {
+					r.next[TopicPartition{Topic: record.Topic, Partition: record.Partition}] = record.Offset + 1
+				}
 			}
 			r.mu.Unlock()
 			return records, err

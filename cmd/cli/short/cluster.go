@@ -90,9 +90,6 @@ func prepareCluster(s *cli.Session, cluster *clusters.Cluster) error {
 			fmt.Fprintf(s.Err, "warning: %s is a relative path; make it absolute, so that the cluster works from any directory\n", key)
 		}
 	}
-	if props["group.id"] != "" {
-		warnOfGroup(s.Err, props)
-	}
 	servers := cmp.Or(cluster.Brokers, props["bootstrap.servers"], kcatServers(props))
 	if servers == "" {
 		return errors.New("name the bootstrap servers with -b HOST:PORT, or with bootstrap.servers in the file of --config")

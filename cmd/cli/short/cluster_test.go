@@ -212,15 +212,16 @@ func TestAnotherRegistrySetsTheCurrentClusterAside(t *testing.T) {
 	}
 }
 
-func TestGroupOfAClientFileIsNamed(t *testing.T) {
+func TestGroupOfAClientFileIsNotJoined(t *testing.T) {
 	temporaryClusters(t)
 	b := brokertest.Start(t)
-	const warning = "joins the group billing and commits its offsets"
 	for _, step := range [][2]string{
-		{"cluster add prod --config app -b " + b.Addr(), warning},
+		{"cluster add prod --config app -b " + b.Addr(), ""},
 		{"produce t first second --cluster prod", "2 records written"},
-		{"consume t -n 1 --cluster prod", "^cluster: prod .*" + warning + ".* -X group.id= first$"},
+		{"consume t -n 1 --cluster prod", "has group.id=billing; add --no-group .* or -g billing"},
+		{"consume t --cluster prod --no-group", "^first second$"},
 		{"consume t --cluster prod -X group.id=", "^first second$"},
+		{"consume t -n 1 --cluster prod -X group.id=billing", `^cluster: prod \S+ first$`},
 		{"consume t -n 1 -g billing --cluster prod", `^cluster: prod \S+ second$`},
 	} {
 		if got := transcript(t, step[0]); !regexp.MustCompile(step[1]).MatchString(got) {

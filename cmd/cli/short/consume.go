@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +20,7 @@ import (
 func newConsume(f *flags) *cobra.Command {
 	c := &consumer{flags: f}
 	var group, key, keyFormat string
-	var latest bool
+	var latest, noGroup bool
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
 		Short: "Print the records of topics; with -f, keep waiting for new records",
@@ -32,6 +30,7 @@ func newConsume(f *flags) *cobra.Command {
   gregor consume orders --key ada        # the records of one key; --latest for the last one
   gregor consume orders -g clerks -f     # in a consumer group, which commits its offsets
   gregor consume orders -o json | jq .value
+  gregor consume orders --format '{{.Offset}} {{.Header "trace"}} {{.Field "total"}}'
   gregor consume payments --decode       # Avro, Protobuf or JSON Schema as JSON`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -40,10 +39,9 @@ func newConsume(f *flags) *cobra.Command {
 				return err
 			}
 			props["isolation.level"] = cmp.Or(props["isolation.level"], "read_committed")
-			if group == "" && props["group.id"] != "" && !cmd.Flags().Changed("key") {
-				warnOfGroup(f.session.Err, props)
+			if err := f.chooseGroup(props, group, noGroup); err != nil {
+				return err
 			}
-			props["group.id"] = cmp.Or(group, props["group.id"])
 			if err := c.prepareSearch(cmd, key, keyFormat, latest, props["group.id"]); err != nil {
 				return err
 			}
@@ -71,6 +69,9 @@ func newConsume(f *flags) *cobra.Command {
 	cmd.Flags().StringVar(&keyFormat, "key-format", "text", "how --key is stored: text, long or int as by Kafka's serializers, or hex for any bytes")
 	cmd.Flags().BoolVar(&latest, "latest", false, "with --key, print only the latest record of each topic")
 	cmd.Flags().StringVarP(&group, "group", "g", "", "join this consumer group; --from start or end says where a new group begins")
+	cmd.Flags().BoolVar(&noGroup, "no-group", false, "ignore the group.id of the client file")
+	cmd.Flags().StringVar(&c.format, "format", "", formatHelp)
+	cmd.MarkFlagsMutuallyExclusive("group", "no-group")
 	cmd.Flags().BoolVarP(&c.decode, "decode", "d", false, "print keys and values that have a schema as JSON; the default on a terminal and with --registry")
 	cmd.Flags().BoolVar(&c.showProgress, "progress", false, "show progress on the terminal; the default if the output is a file")
 	cmd.Flags().BoolVar(&c.withWaiting, "waiting", false, "in a topic with a delay, also print the records that are not due yet")
@@ -78,19 +79,9 @@ func newConsume(f *flags) *cobra.Command {
 	return cmd
 }
 
-// warnOfGroup is for a group.id that may have come with an application's client file.
-func warnOfGroup(out io.Writer, props cli.Properties) {
-	effect := "commits its offsets, so that its applications miss the records"
-	if strings.EqualFold(props["enable.auto.commit"], "false") {
-		effect = "takes partitions from its applications"
-	}
-	fmt.Fprintf(out, "warning: because of group.id in the client properties, gregor consume joins the group %s and %s; "+
-		"to read without a group, remove group.id or give consume -X group.id=\n", props["group.id"], effect)
-}
-
 type consumer struct {
 	*flags
-	from, to                     string
+	from, to, format             string
 	only                         []int32
 	most                         int64
 	follow, decode, showProgress bool
@@ -111,8 +102,16 @@ type consumer struct {
 // preparePrinter decodes by default only for a person: scripts rely on getting the bytes.
 func (c *consumer) preparePrinter(cmd *cobra.Command, props cli.Properties) (err error) {
 	p, out := &c.printer, cmd.OutOrStdout()
-	p.out, p.warnings = bufio.NewWriterSize(out, 64<<10), c.session.Err
+	p.target, p.out, p.warnings = out, bufio.NewWriterSize(out, 64<<10), c.session.Err
 	p.json, p.uncommitted = c.output == "json", props["isolation.level"] != "read_committed"
+	if cmd.Flags().Changed("format") {
+		if p.json || p.keys {
+			return errors.New("--format does not go with -o json or -k")
+		}
+		if p.format, err = parseFormat(c.format); err != nil {
+			return err
+		}
+	}
 	if !cmd.Flags().Changed("decode") {
 		c.decode = c.schemas.registry.address != ""
 		p.optional = !c.decode && !p.json && len(c.schemas.protoFiles) == 0 && isTerminal(out)
@@ -221,54 +220,6 @@ func partitions(ctx context.Context, admin *cli.Admin, topics []string) (all []c
 	return all, nil
 }
 
-// exist looks for the topics before a member subscribes to them: that would create
-// a topic whose name is misspelt, or wait for it.
-func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []string) error {
-	client, err := c.connect(ctx, props)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	admin := cli.NewAdmin(client)
-	all, err := partitions(ctx, admin, topics)
-	if err == nil && !c.follow {
-		_, _ = admin.OffsetsAt(ctx, all, cli.Latest) // only for the note; the reader reports a partition that does not respond
-		noteWaiting(c.session.Err, admin, slices.Values(all))
-	}
-	return cli.Refused(err)
-}
-
-// asMember reads as one of a group. It ends, unless it follows, when nothing comes.
-func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string) error {
-	if c.only != nil || c.to != "" {
-		return fmt.Errorf("-p and --to do not work in the consumer group %s, which assigns the partitions", props["group.id"])
-	}
-	if c.withWaiting {
-		return fmt.Errorf("--waiting does not work in the consumer group %s, whose applications would miss those records", props["group.id"])
-	}
-	switch c.from {
-	case "", "start":
-		props["auto.offset.reset"] = cmp.Or(props["auto.offset.reset"], "earliest")
-	case "end":
-		props["auto.offset.reset"] = "latest"
-	default:
-		return fmt.Errorf("--from %s: a new group begins at start or end; gregor group reset moves one", c.from)
-	}
-	if err := c.exist(ctx, props, topics); err != nil {
-		return err
-	}
-	r, err := cli.NewReader(props, c.dial(ctx, props), nil, kgo.ConsumeTopics(topics...))
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	c.joining = r.Joining()
-	err = c.read(ctx, r, nil)
-	return cmp.Or(err, r.Commit(ctx, c.timeout))
-}
-
 // silence is how long nothing may come before a reader that does not follow ends.
 const silence = 3 * time.Second
 
@@ -317,6 +268,9 @@ func (c *consumer) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPa
 // deliver prints records, and then lets them count as read.
 func (c *consumer) deliver(ctx context.Context, r *cli.Reader, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
 	err := c.show(ctx, records, ends)
+	if err == nil && c.joining != nil {
+		err = c.awaitNextProgram(ctx)
+	}
 	if err == nil {
 		r.MarkRead(records...)
 	}
@@ -333,9 +287,14 @@ func (c *consumer) expected(r *cli.Reader, ends map[cli.TopicPartition]int64) []
 
 // show prints records, and takes partitions out of ends that are there.
 func (c *consumer) show(ctx context.Context, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
+	var tp cli.TopicPartition
+	var end int64
+	var bounded bool
 	for _, r := range records {
-		tp := cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
-		end, bounded := ends[tp]
+		if r.Partition != tp.Partition || r.Topic != tp.Topic { // a partition's records come in a row
+			tp = cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+			end, bounded = ends[tp]
+		}
 		if !r.Attrs.IsControl() && (ends == nil || bounded && r.Offset < end) {
 			if err := c.printSelected(ctx, r); err != nil {
 				return cmp.Or(c.printer.out.Flush(), err)
@@ -347,6 +306,7 @@ func (c *consumer) show(ctx context.Context, records []*kgo.Record, ends map[cli
 		}
 		if bounded && r.Offset+1 >= end {
 			delete(ends, tp)
+			bounded = false
 			c.client.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}}) // much may follow --to
 		}
 	}

@@ -45,7 +45,7 @@ func (c *consumer) prepareSearch(cmd *cobra.Command, typed, format string, lates
 	case !searches:
 		return nil
 	case group != "":
-		return fmt.Errorf("--key does not work in the consumer group %s, which would miss the records of all other keys; leave out -g, or add -X group.id=", group)
+		return fmt.Errorf("--key does not work in the consumer group %s, which would miss the records of all other keys; leave out -g", group)
 	case latest && (c.follow || c.most >= 0):
 		return errors.New("--latest reads to the end and prints one record, so it does not go with -f or -n")
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"text/template"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -16,7 +17,11 @@ import (
 
 // printer writes the records of consume.
 type printer struct {
-	out        *bufio.Writer
+	// out is the buffer before target.
+	out    *bufio.Writer
+	target io.Writer
+	// format is nil without --format.
+	format     *template.Template
 	warnings   io.Writer
 	json, keys bool
 	// uncommitted says that transactional records may have been aborted.
@@ -32,9 +37,14 @@ type printer struct {
 }
 
 func (p *printer) print(ctx context.Context, from *kgo.Record) error {
+	onlyValue := !p.json && !p.keys && p.format == nil
+	if onlyValue && p.decoder == nil {
+		_, _ = p.out.Write(from.Value) // the writer keeps its first error
+		return p.out.WriteByte('\n')
+	}
 	p.record = fromKafka(from)
 	r := &p.record
-	if !p.json && !p.keys {
+	if onlyValue {
 		r.Key.Bytes = nil // a key that is not printed needs no schema
 	}
 	if p.uncommitted && from.Attrs.IsTransactional() {
@@ -42,6 +52,9 @@ func (p *printer) print(ctx context.Context, from *kgo.Record) error {
 	}
 	if err := p.decode(ctx, r); err != nil {
 		return err
+	}
+	if p.format != nil {
+		return p.format.Execute(p.out, formatted{r})
 	}
 	if p.line = p.line[:0]; p.json {
 		p.line = recordjson.Append(p.line, r)

@@ -73,7 +73,7 @@ func (f *flags) properties() (cli.Properties, error) {
 	if f.config == "" && f.given("config") && f.usesDefaultAddress() { // the missing file may have named another cluster
 		fmt.Fprintln(f.session.Err, "warning: --config is empty, so the command uses the broker on this machine")
 	}
-	joinsGroup := props["group.id"] != "" && f.owner.Name() == "consume"
+	joinsGroup := typed["group.id"] != "" && f.owner.Name() == "consume"
 	if f.clusterName != "" && (joinsGroup || !onlyReads(f.owner)) {
 		fmt.Fprintf(f.session.Err, "cluster: %s (%s)\n", f.clusterName, props["bootstrap.servers"])
 	}

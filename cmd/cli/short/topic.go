@@ -225,4 +225,3 @@ func printTopic(out io.Writer, again bool, d topicDescription, partitions *table
 	}
 	return nil
 }
-

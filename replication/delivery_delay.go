@@ -10,7 +10,7 @@ import (
 // ago. Each replica finds it in its own log and by its own clock, so nothing is stored or replicated.
 //
 // A replica knows only the due offset and when it moves next, however many records wait. It searches the log again when a reader comes
-// after that time. While consumers wait, one timer does that for them, and an append only makes sure that the timer runs.
+// after that time. While consumers wait, one timer wakes them at that time, and an append only makes sure that the timer runs.
 
 // dueStep is the resolution of due times. The records that become due within one step, in all partitions, cost one search for each
 // partition and leave in one response.
@@ -164,10 +164,18 @@ func (p *Partition) startDueTimer(d *deliveryDelay) {
 	}
 }
 
+// dueTimerFired wakes the consumers if a batch has become due, and their reads start the timer again. It searches the log only to
+// learn when new records are due.
 func (p *Partition) dueTimerFired(d *deliveryDelay) {
 	p.mu.Lock()
-	d.fires = 0
+	isDue := d.next != 0 && d.next <= p.env.elapsed()
+	if d.fires = 0; isDue {
+		p.wakeConsumers()
+	}
 	p.mu.Unlock()
+	if isDue {
+		return
+	}
 	if _, err := p.DueOffset(); err != nil {
 		p.arrived() // their own reads report the error, and start the timer again once they succeed
 	}

@@ -163,6 +163,8 @@ type tail struct {
 	end   int64 // log end offset
 	marks [tailMarks]mark
 	next  int // where the next mark goes
+	// due has the last two results of FirstAppendedSince, between which the consumers of a topic with a delay read.
+	due [2]mark
 }
 
 // mark remembers where a recent batch stands, so that a read at the tail needs no search in the file.
@@ -180,6 +182,11 @@ func (t *tail) add(offset, pos, size, end int64) {
 func (t *tail) find(offset int64) (pos int64, ok bool) {
 	for i := range t.marks {
 		if m := &t.marks[i]; m.offset == offset && m.pos > 0 {
+			return m.pos - 1, true
+		}
+	}
+	for _, m := range t.due {
+		if m.offset == offset && m.pos > 0 {
 			return m.pos - 1, true
 		}
 	}

@@ -11,19 +11,33 @@ import (
 // time never waits: it is a transaction's marker, or it was written before the topic had a delay, and its timestamp is only the
 // producer's claim.
 
-// fileTimeSlackMs is how far the modification time of a file may lie before its last write.
-const fileTimeSlackMs = 2000
+const (
+	// fileTimeSlackMs is how far the modification time of a file may lie before its last write.
+	fileTimeSlackMs = 2000
+	// nearBatches is how many headers a search reads before it asks the time index. Most searches continue a recent one.
+	nearBatches = 64
+)
 
 // FirstAppendedSince returns the first offset in [from, upTo) whose batch has an append time of ms or later, with that time. It reads
-// only indexes and batch headers.
+// only indexes and batch headers. The log remembers where that batch is, so that the next search from there, and a read up to there,
+// need no index. No truncation may run meanwhile.
 func (l *Log) FirstAppendedSince(ms, from, upTo int64) (TimestampOffset, bool, error) {
 	if err := l.dir.err(); err != nil {
 		return TimestampOffset{}, false, err
 	}
-	return l.lookUp(func() (TimestampOffset, bool, error) { return l.searchAppendTime(ms, from, upTo) })
+	return l.lookUp(func() (TimestampOffset, bool, error) { return l.searchAppendTime(ms, from, upTo, l.markDue) })
 }
 
-func (l *Log) searchAppendTime(ms, from, upTo int64) (first TimestampOffset, found bool, err error) {
+func (l *Log) markDue(s *segment, offset, pos int64) {
+	l.tailMu.Lock()
+	defer l.tailMu.Unlock()
+	if t := &l.tail; t.seg == s && t.due[1].offset != offset {
+		t.due = [2]mark{t.due[1], {offset, pos + 1}}
+	}
+}
+
+// searchAppendTime calls foundAt with the place of the batch that it finds.
+func (l *Log) searchAppendTime(ms, from, upTo int64, foundAt func(s *segment, offset, pos int64)) (first TimestampOffset, found bool, err error) {
 	from = max(from, l.start.Load())
 	segs := *l.segs.Load()
 	for _, s := range segs[max(floorSegment(segs, from), 0):] {
@@ -35,7 +49,7 @@ func (l *Log) searchAppendTime(ms, from, upTo int64) (first TimestampOffset, fou
 		}
 		latest, _, err := s.maxTimestamp()
 		if err == nil && latest >= ms {
-			first, found, err = l.searchAppendTimeIn(s, ms, from, upTo)
+			first, found, err = l.searchAppendTimeIn(s, ms, from, upTo, foundAt)
 		}
 		if err != nil || found {
 			return first, found, err
@@ -44,7 +58,7 @@ func (l *Log) searchAppendTime(ms, from, upTo int64) (first TimestampOffset, fou
 	return TimestampOffset{}, false, nil
 }
 
-func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64) (first TimestampOffset, found bool, err error) {
+func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64, foundAt func(*segment, int64, int64)) (first TimestampOffset, found bool, err error) {
 	h, err := s.acquire()
 	if err != nil {
 		return first, false, err
@@ -58,17 +72,19 @@ func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64) (first Timest
 	r := newHeaderReader(h.file, v.limit)
 	defer r.free()
 	pos := v.start
-	if pos < 0 { // otherwise only the few batches that the tail remembers are left
-		var earlier int64
-		if earlier, err = s.seekTime(r, ms, v.segEnd); err == nil {
-			pos, err = s.seekWith(r, from)
-		}
-		if err != nil {
+	if pos < 0 {
+		if pos, err = s.seekWith(r, from); err != nil {
 			return first, false, err
 		}
-		pos = max(pos, earlier)
 	}
-	for {
+	for passed := 0; ; passed++ {
+		if passed == nearBatches {
+			earlier, err := s.seekTime(r, ms, v.segEnd)
+			if err != nil {
+				return first, false, err
+			}
+			pos = max(pos, earlier)
+		}
 		b, size, err := r.header(pos)
 		switch {
 		case errors.Is(err, io.EOF) || err == nil && b.BaseOffset() >= upTo:
@@ -76,6 +92,7 @@ func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64) (first Timest
 		case err != nil:
 			return first, false, err
 		case b.LastOffset() >= from && b.LogAppendTime() && !b.IsControl() && b.MaxTimestamp() >= ms:
+			foundAt(s, b.BaseOffset(), pos)
 			return TimestampOffset{Timestamp: b.MaxTimestamp(), Offset: max(b.BaseOffset(), from), LeaderEpoch: b.LeaderEpoch()}, true, nil
 		}
 		pos += size
@@ -89,7 +106,9 @@ func (l *Log) dueForRetention(cfg *LogConfig, now time.Time) (end, size int64, e
 	if cfg.DeliveryDelayMs == 0 {
 		return end, size, nil
 	}
-	waiting, found, err := l.FirstAppendedSince(now.UnixMilli()-cfg.DeliveryDelayMs, 0, end)
+	waiting, found, err := l.lookUp(func() (TimestampOffset, bool, error) {
+		return l.searchAppendTime(now.UnixMilli()-cfg.DeliveryDelayMs, 0, end, func(*segment, int64, int64) {})
+	})
 	if err != nil || !found {
 		return end, size, err
 	}

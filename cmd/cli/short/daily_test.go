@@ -193,6 +193,7 @@ func TestRetentionWithUnitsAndOldRecords(t *testing.T) {
 	playExchanges(t, brokertest.Start(t).Addr(), "", []exchange{
 		{"topic create orders -c retention.ms=1h", "", ""},
 		{"topic alter orders -c retention.ms=3d -c retention.bytes=10GB", "", "retention.ms 3600000 259200000;orders retention.bytes -1 10000000000;$"},
+		{"topic alter orders -c delivery.delay.ms=-5m", "", "error: -c delivery.delay.ms=-5m: a value with a unit cannot be negative"},
 		{"topic alter orders -c retention.ms=2w", "", "error: -c retention.ms=2w: write milliseconds, or a duration"},
 		{"topic alter orders -c retention.ms=6m", "", "error: .*6min"},
 		{"produce orders -i json", old + old, "^warning: line 1 .* for 3d[^;]*; raise[^;]*;2 records"},

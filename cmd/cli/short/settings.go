@@ -29,6 +29,9 @@ func parseSetting(pair string) (key, value string, _ error) {
 	if text.IsDuration(key) && text.IsAmbiguousRetention(key, value) {
 		return "", "", fmt.Errorf("%s: write %sin for minutes, or a number of days for months, such as 90d", pair, strings.TrimSpace(value))
 	}
+	if positive, negative := strings.CutPrefix(strings.TrimSpace(value), "-"); negative && numberWithUnit.MatchString(positive) {
+		return "", "", fmt.Errorf("%s: a value with a unit cannot be negative", pair)
+	}
 	value = text.PlainValue(key, value)
 	if numberWithUnit.MatchString(value) {
 		return "", "", fmt.Errorf("%s: write %s", pair, forms)

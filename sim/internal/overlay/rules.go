@@ -24,6 +24,13 @@ var Rules = []Fault{
 		{shareLeader + "/partition.go", "p.save()\n\tp.wake()\n\tp.arm()", "p.save(); if !PLANTED { p.wake() }; p.arm()"},
 	}},
 
+	{"delay-is-ignored", "docs/reference/delivery-delay.md", "^early", "./broker/oncluster TestDelayedRecordsArriveWhenDue", []edit{
+		after("replication", "func (p *Partition) limitToDue(log *storage.Log, offset int64, res *ReadResult) error {", "return nil"),
+	}},
+	{"due-record-wakes-nobody", "docs/reference/delivery-delay.md", stuck + "|" + heldBack, "./broker/oncluster TestDelayedRecordsArriveWhenDue", []edit{
+		after("replication", "func (p *Partition) startDueTimer(d *deliveryDelay) {", "return"),
+	}},
+
 	{"transactions-time-out-late", "P26", "^P26 ", "./coordinator/txn TestTimeoutAbortsAndFences", []edit{
 		{"coordinator/txn/transaction.go", "return now.Sub(tx.began) >", "return (!PLANTED || now.Sub(tx.began) > 2*time.Minute) && now.Sub(tx.began) >"},
 	}},

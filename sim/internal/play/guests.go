@@ -19,6 +19,9 @@ func (s *simulation) startGuests() {
 	if oneIn(2) {
 		s.startMonitor()
 	}
+	if s.Link == nil && formerRelease == nil && oneIn(3) {
+		s.startDelayedTopic()
+	}
 	if s.HardMemoryLimit > 0 {
 		s.startCareless()
 	}

@@ -11,15 +11,15 @@ import (
 
 func TestAnUndeletedRecordWaitsForTheRestOfItsDelay(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
-		const delay = 40 * time.Second
+		const delay = 10 * time.Second
 		c.start()
-		c.CreateTopic("t", 1, 3, "delivery.delay.ms=40000")
+		c.CreateTopic("t", 1, 3, "delivery.delay.ms=10000")
 		sent := time.Now()
 		c.Produce("t", "waiting")
 		acked := time.Now()
 		c.awaitPoint("the waiting record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
 		c.undelete(`{"topic":"t","as":"copy","point":"` + c.nextPoint() + `"}`)
-		if took := time.Since(sent); took > delay/2 {
+		if took := time.Since(sent); took > delay-time.Second {
 			t.Fatalf("the backup and the undelete took %v", took)
 		}
 		got := c.client(kgo.ConsumeTopics("copy")).PollFetches(c.deadline()).Records()

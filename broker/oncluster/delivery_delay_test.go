@@ -192,7 +192,10 @@ func TestFetchEndsAtTheDueOffsetAndListOffsetsAtTheRealEnd(t *testing.T) {
 			offset, end int64
 			hasRecords  bool
 		}{
-			{"app", 0, 1, true}, {"app", 1, 1, false}, {"app", 3, 3, false}, {"app", 4, 4, false},
+			{"app", 0, 1, true},
+			{"app", 1, 1, false},
+			{"app", 3, 3, false},
+			{"app", 4, 4, false},
 			{delayed.ReadingWaiting("app"), 1, 4, true},
 		} {
 			req := fetchFromStart(c.Image().Topic("t"))

@@ -149,10 +149,10 @@ func TestDelayedRecordsArriveWhenDue(t *testing.T) {
 	} {
 		runDelayed(t, name, oneBroker(), func(t *testing.T, c delayedCluster) {
 			c.CreateTopic("t", 3, 1, withDelay)
-			first := c.write(0, "before the consumer") // a share group begins at the latest offset, and must not skip this record
 			r := c.receive(opts...)
-			time.Sleep(testDelay / 2)
-			fetches, records := r.fetches.Load(), []written{first}
+			time.Sleep(longestPoll + testDelay/2) // franz-go may begin its first fetch before it has the offsets of all partitions
+			var records []written
+			fetches := r.fetches.Load()
 			for i := range int32(9) {
 				records = append(records, c.write(i%3, fmt.Sprint(i)))
 				time.Sleep(333 * time.Millisecond)
@@ -162,8 +162,14 @@ func TestDelayedRecordsArriveWhenDue(t *testing.T) {
 			}
 			r.wantAfter(testDelay, records...)
 
-			time.Sleep(2 * longestPoll) // the session is idle, and its requests name no partition
+			time.Sleep(longestPoll + time.Second) // the session is idle, and its requests name no partition
 			r.wantAfter(testDelay, c.write(1, "after a pause"))
+		})
+		// A share group begins at the latest offset, and must not skip the record.
+		runDelayed(t, name+" that comes later", oneBroker(), func(t *testing.T, c delayedCluster) {
+			c.CreateTopic("t", 1, 1, withDelay)
+			w := c.write(0, "before the consumer")
+			c.receive(opts...).wantAfter(testDelay, w)
 		})
 	}
 }

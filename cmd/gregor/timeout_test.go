@@ -56,19 +56,21 @@ func TestEveryCommandKeepsItsTimeout(t *testing.T) {
 	}
 	// The other commands take "1" for each argument in their usage line.
 	arguments := map[string]string{
-		"health":          "--override http.address=" + silent,
-		"topic alter":     "t -p 2",
-		"group reset":     "g --to start",
-		"acl create":      "u --producer -t t",
-		"acl delete":      "u",
-		"quota set":       "--user u request_percentage=1",
-		"quota delete":    "--user u",
-		"schema get":      "s",
-		"schema check":    "s " + schema,
-		"schema register": "s " + schema,
-		"follow switch":   "l --patience 1ms",
-		"follow add":      "l --source " + silent,
-		"follow update":   "l --source " + silent,
+		"health":               "--override http.address=" + silent,
+		"topic alter":          "t -p 2",
+		"group reset":          "g --to start",
+		"group alter":          "g -c a=b",
+		"schema compatibility": "s",
+		"acl create":           "u --producer -t t",
+		"acl delete":           "u",
+		"quota set":            "--user u request_percentage=1",
+		"quota delete":         "--user u",
+		"schema get":           "s",
+		"schema check":         "s " + schema,
+		"schema register":      "s " + schema,
+		"follow switch":        "l --patience 1ms",
+		"follow add":           "l --source " + silent,
+		"follow update":        "l --source " + silent,
 	}
 	runs := map[string]func(context.Context) any{}
 	for _, cmd := range commandsWithTimeout(quietRoot()) {

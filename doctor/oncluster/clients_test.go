@@ -106,7 +106,7 @@ func TestUnusedTopics(t *testing.T) {
 		worker.Close()
 		c.Stop(1)
 		c.Start(1).AwaitLoaded()
-		if report := c.wantUnused(2*time.Minute); report.ObservedMs > 60_000 {
+		if report := c.wantUnused(2 * time.Minute); report.ObservedMs > 60_000 {
 			t.Errorf("observed for %d ms after a restart", report.ObservedMs)
 		}
 	})

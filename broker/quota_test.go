@@ -156,7 +156,9 @@ func TestProducerIsHeldUp(t *testing.T) {
 	b.setQuota(metadata.QuotaProducerBytes, 20_000, "user", "ANONYMOUS", "client-id", "")
 	var told int32
 	var answered time.Duration
+	var sent time.Time // the pause also runs while the test removes the quotas
 	for n := 0; told == 0 && n < 40; n++ {
+		sent = time.Now()
 		told, answered = produce()
 	}
 	if told == 0 || told > 1000 || answered > time.Second {
@@ -164,8 +166,8 @@ func TestProducerIsHeldUp(t *testing.T) {
 	}
 	b.setQuota(metadata.QuotaProducerBytes, 0, "user", "ANONYMOUS", "client-id", "")
 	b.setQuota(metadata.QuotaProducerBytes, 0, "user", "ANONYMOUS")
-	if ms, took := produce(); ms != 0 || took < time.Duration(told)*time.Millisecond/2 {
-		t.Errorf("answered after %v with %d ms, was to be held up for %d ms", took, ms, told)
+	if ms, _ := produce(); ms != 0 || time.Since(sent) < time.Duration(told)*time.Millisecond/2 {
+		t.Errorf("answered after %v with %d ms, was to be held up for %d ms", time.Since(sent), ms, told)
 	}
 }
 

@@ -44,7 +44,9 @@ func (v *visit) offsetsAt(times map[partition]int64) map[partition]int64 {
 // dueOffsets is offsetsAt for the latest offsets, and stops before the records that wait for their delay.
 func (v *visit) dueOffsets(latest map[partition]int64) map[partition]int64 {
 	found := make(map[partition]int64, len(latest))
-	v.list(latest, func(p partition, o requests.Offset) { found[p], _ = delayed.DueOffset(&o.ListOffsetsResponseTopicPartition) })
+	v.list(latest, func(p partition, o requests.Offset) {
+		found[p] = o.Offset - delayed.StateOf(&o.ListOffsetsResponseTopicPartition).Waiting
+	})
 	return found
 }
 
@@ -101,7 +103,7 @@ func (v *visit) spans(all []partition) map[partition]span {
 	found := make(map[partition]span, len(all))
 	v.list(times, func(p partition, end requests.Offset) {
 		if start, ok := starts[p]; ok {
-			due, _ := delayed.DueOffset(&end.ListOffsetsResponseTopicPartition)
+			due := end.Offset - delayed.StateOf(&end.ListOffsetsResponseTopicPartition).Waiting
 			found[p] = span{Start: start, End: max(start, end.Offset), Waiting: max(start, end.Offset) - max(start, due)}
 		}
 	})

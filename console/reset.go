@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
 	"github.com/gregor-broker/gregor/admin/requests"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
@@ -125,13 +126,18 @@ func (v *visit) plan(g groupRow, choose func(read []protocol.TopicPartition) (re
 	if r.Targets, err = choose(slices.Collect(maps.Keys(r.Committed))); err != nil {
 		return nil, err
 	}
+	delays := map[protocol.TopicPartition]delayed.State{}
+	r.DelayOf = func(p protocol.TopicPartition) delayed.State { return delays[p] }
 	return r.Plan(func(partitions []protocol.TopicPartition, timestamp int64) (map[protocol.TopicPartition]int64, error) {
 		times, found := map[partition]int64{}, map[protocol.TopicPartition]int64{}
 		for _, p := range partitions {
 			times[partition{p.Topic, p.Partition}] = timestamp
 		}
 		v.list(times, func(p partition, o requests.Offset) {
-			found[protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}] = o.Offset
+			tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.ID}
+			if found[tp] = o.Offset; timestamp == requests.Latest {
+				delays[tp] = delayed.StateOf(&o.ListOffsetsResponseTopicPartition)
+			}
 		})
 		return found, nil
 	})

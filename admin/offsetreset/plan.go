@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -24,6 +25,8 @@ type Request struct {
 	Committed map[protocol.TopicPartition]int64
 	// ShareLag has the lags of a share group. Its committed offset is its position only if all later records count as lag.
 	ShareLag map[protocol.TopicPartition]int64
+	// DelayOf says what the lookup of a partition's latest offset has found of a delay. It may be nil.
+	DelayOf func(protocol.TopicPartition) delayed.State
 }
 
 // All gives each partition the same target.
@@ -59,27 +62,18 @@ func (r Request) Plan(lookup Lookup) ([]Change, error) {
 	const latest, earliest = -1, -2
 	partitions := slices.SortedFunc(maps.Keys(r.Targets), protocol.TopicPartition.Compare)
 	// The ends are read before the times. Otherwise a record that arrives between the two lookups would be skipped.
-	timestamps, asked := []int64{earliest, latest}, map[int64][]protocol.TopicPartition{earliest: partitions, latest: partitions}
+	found := offsetsByTime{}
+	if err := found.add(lookup, map[int64][]protocol.TopicPartition{earliest: partitions, latest: partitions}); err != nil {
+		return nil, err
+	}
+	byTime := map[int64][]protocol.TopicPartition{}
 	for _, p := range partitions {
-		if to := r.Targets[p]; to.Kind == Time {
-			if asked[to.Timestamp()] == nil {
-				timestamps = append(timestamps, to.Timestamp())
-			}
-			asked[to.Timestamp()] = append(asked[to.Timestamp()], p)
+		if r.Targets[p].Kind == Time {
+			byTime[r.timestampIn(p)] = append(byTime[r.timestampIn(p)], p)
 		}
 	}
-	found := map[int64]map[protocol.TopicPartition]int64{}
-	for _, timestamp := range timestamps {
-		offsets, err := lookup(asked[timestamp], timestamp)
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range asked[timestamp] {
-			if offset, ok := offsets[p]; !ok || offset < 0 && timestamp < 0 {
-				return nil, &UnknownError{p.String()}
-			}
-		}
-		found[timestamp] = offsets
+	if err := found.add(lookup, byTime); err != nil {
+		return nil, err
 	}
 	changes := make([]Change, len(partitions))
 	for i, p := range partitions {
@@ -93,10 +87,43 @@ func (r Request) Plan(lookup Lookup) ([]Change, error) {
 			return nil, fmt.Errorf("The share group may have acknowledged records after its start offset %d in %s, "+
 				"so it has no position to move from. Choose an offset or a time.", c.Old, p)
 		}
-		c.Wanted, c.New = to.In(Log{Start: found[earliest][p], End: found[latest][p], AtTime: found[to.Timestamp()][p], Committed: c.Old})
+		c.Wanted, c.New = to.In(Log{
+			Start: found[earliest][p], End: found[latest][p], AtTime: found[r.timestampIn(p)][p], Committed: c.Old, Waiting: r.delayOf(p).Waiting,
+		})
 		changes[i] = c
 	}
 	return changes, nil
+}
+
+func (r Request) delayOf(p protocol.TopicPartition) delayed.State {
+	if r.DelayOf == nil {
+		return delayed.State{}
+	}
+	return r.DelayOf(p)
+}
+
+// timestampIn is the timestamp of the records that consumers got at the target's time.
+func (r Request) timestampIn(p protocol.TopicPartition) int64 {
+	return max(0, r.Targets[p].Timestamp()-r.delayOf(p).Delay.Milliseconds())
+}
+
+type offsetsByTime map[int64]map[protocol.TopicPartition]int64
+
+// add looks up the timestamps in their order.
+func (found offsetsByTime) add(lookup Lookup, asked map[int64][]protocol.TopicPartition) error {
+	for _, timestamp := range slices.Sorted(maps.Keys(asked)) {
+		offsets, err := lookup(asked[timestamp], timestamp)
+		if err != nil {
+			return err
+		}
+		for _, p := range asked[timestamp] {
+			if offset, ok := offsets[p]; !ok || offset < 0 && timestamp < 0 {
+				return &UnknownError{p.String()}
+			}
+		}
+		found[timestamp] = offsets
+	}
+	return nil
 }
 
 // Warning says why a plan with one target does not go where the user asked. It is empty if the plan does.

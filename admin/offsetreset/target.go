@@ -36,30 +36,32 @@ type Target struct {
 // Timestamp is At for ListOffsets, in which negative timestamps have other meanings.
 func (t Target) Timestamp() int64 { return max(t.At.UnixMilli(), 0) }
 
-// Log has the offsets of one partition. AtTime and Committed may be None.
-type Log struct{ Start, End, AtTime, Committed int64 }
+// Log has the offsets of one partition. AtTime and Committed may be None. The last Waiting offsets are not due yet, so only an
+// offset or a shift leads beyond the first of them.
+type Log struct{ Start, End, AtTime, Committed, Waiting int64 }
 
 // In returns the offset that the target names, and the offset to use. They differ if the former is outside the log, or is None.
 func (t Target) In(log Log) (wanted, offset int64) {
+	due := log.End - log.Waiting
 	//exhaustive:enforce
 	switch t.Kind {
 	case Earliest:
 		wanted = log.Start
 	case Latest:
-		wanted = log.End
+		wanted = due
 	case Offset:
 		wanted = t.N
 	case BeforeEnd:
-		wanted = log.End - t.N
+		wanted = due - t.N
 	case Shift:
 		wanted = log.Committed + min(t.N, math.MaxInt64-log.Committed)
 	case Time:
-		if wanted = log.AtTime; wanted < 0 {
-			return None, log.End
+		if wanted = min(log.AtTime, due); wanted < 0 {
+			return None, due
 		}
 	case Current:
 		if log.Committed < 0 {
-			return None, log.End
+			return None, due
 		}
 		return log.Committed, log.Committed
 	}

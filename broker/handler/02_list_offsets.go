@@ -97,6 +97,7 @@ type listedOffset struct {
 	replication.ListedOffset
 	hasDue bool
 	due    int64
+	delay  time.Duration
 }
 
 func (b *Broker) listOffset(req *kmsg.ListOffsetsRequest, tp storage.TopicPartition, q kmsg.ListOffsetsRequestTopicPartition) (found listedOffset, _ error) {
@@ -115,6 +116,7 @@ func (b *Broker) listOffset(req *kmsg.ListOffsetsRequest, tp storage.TopicPartit
 	})
 	if err == nil && q.Timestamp == replication.TimestampLatest && p.DeliveryDelay() > 0 {
 		due, unknown := p.DueOffset()
+		found.delay = p.DeliveryDelay()
 		found.hasDue, found.due = unknown == nil, min(due, found.Offset) // a damaged batch must not keep a consumer from skipping it
 	}
 	return found, errorForVersion(kmsg.ListOffsets, req.Version, err)
@@ -131,7 +133,7 @@ func listedPartition(version int16, partition int32, found listedOffset, err err
 			rp.LeaderEpoch = found.LeaderEpoch
 		}
 		if found.hasDue {
-			delayed.SetDueOffset(&rp, found.due)
+			delayed.Describe(&rp, found.due, found.delay)
 		}
 	}
 	return rp

@@ -70,7 +70,7 @@ func (c delayedCluster) ends() (end, due int64) {
 	c.allows(err)
 	p := &resp.Topics[0].Partitions[0]
 	c.allows(kerr.ErrorForCode(p.ErrorCode))
-	due, _ = delayed.DueOffset(p)
+	due = p.Offset - delayed.StateOf(p).Waiting
 	return p.Offset, due
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/delayed"
 )
 
 // Admin is the commands' client for package requests and for their own requests. It gives each request a timeout.
@@ -19,8 +20,8 @@ type Admin struct {
 	// missed are the partitions that OffsetsAt left out, each with the reason.
 	missed  map[TopicPartition]error
 	skipped error
-	// waiting has the number of waiting offsets in the partitions whose end OffsetsAt has found.
-	waiting map[TopicPartition]int64
+	// delays has the partitions with a delay whose end OffsetsAt has found.
+	delays map[TopicPartition]delayed.State
 	// timeout bounds each request; 0 leaves that to the context.
 	timeout time.Duration
 	// searchTimeout replaces timeout for a search by time, unless it is 0.
@@ -31,7 +32,7 @@ type Admin struct {
 
 // NewAdmin makes one of a client.
 func NewAdmin(client *kgo.Client) *Admin {
-	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}, waiting: map[TopicPartition]int64{}}
+	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}, delays: map[TopicPartition]delayed.State{}}
 }
 
 // Request implements kmsg.Requestor.

@@ -39,8 +39,8 @@ func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, t
 		switch err := Refusal(one.ErrorCode, nil); {
 		case err == nil && one.Offset >= 0:
 			out[tp] = one.Offset
-			if due, hasDelay := delayed.DueOffset(&one.ListOffsetsResponseTopicPartition); hasDelay {
-				a.waiting[tp] = one.Offset - due
+			if state := delayed.StateOf(&one.ListOffsetsResponseTopicPartition); state.Delay > 0 {
+				a.delays[tp] = state
 			}
 		case err != nil && (time >= 0 || !errors.Is(err, kerr.UnknownTopicOrPartition)): // by time, an omission would mean "no such record"
 			a.missed[tp] = err
@@ -50,7 +50,10 @@ func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, t
 }
 
 // Waiting is the number of offsets that wait for their delay before the end that OffsetsAt has last found in a partition.
-func (a *Admin) Waiting(tp TopicPartition) int64 { return a.waiting[tp] }
+func (a *Admin) Waiting(tp TopicPartition) int64 { return a.delays[tp].Waiting }
+
+// DelayOf is Waiting, with the length of the delay.
+func (a *Admin) DelayOf(tp TopicPartition) delayed.State { return a.delays[tp] }
 
 // Missed reports whether OffsetsAt got no response for a partition.
 func (a *Admin) Missed(tp TopicPartition) bool { return a.missed[tp] != nil }

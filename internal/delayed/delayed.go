@@ -4,7 +4,9 @@ package delayed
 
 import (
 	"encoding/binary"
+	"math"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,19 +23,25 @@ func ReadingWaiting(clientID string) string { return clientID + readsWaitingSuff
 // ReadsWaiting reports whether a client id comes from ReadingWaiting.
 func ReadsWaiting(clientID string) bool { return strings.HasSuffix(clientID, readsWaitingSuffix) }
 
-// SetDueOffset adds the due offset to the response for a partition's latest offset. Versions before 6 cannot carry it.
-func SetDueOffset(p *kmsg.ListOffsetsResponseTopicPartition, due int64) {
-	p.UnknownTags.Set(tagged.DueOffset, binary.BigEndian.AppendUint64(nil, uint64(due)))
+// Describe adds the due offset and the delay to the response for a partition's latest offset. Versions before 6 cannot carry them.
+func Describe(p *kmsg.ListOffsetsResponseTopicPartition, due int64, delay time.Duration) {
+	p.UnknownTags.Set(tagged.DueOffset, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(due)), uint64(delay.Milliseconds())))
 }
 
-// DueOffset returns the first offset that consumers do not get yet, from the response for a partition's latest offset. The offsets
-// from there up to p.Offset wait. If the topic has no delay, it returns p.Offset and false.
-func DueOffset(p *kmsg.ListOffsetsResponseTopicPartition) (due int64, hasDelay bool) {
-	due = p.Offset
+// State is what a partition with a delay withholds. It is zero for other partitions.
+type State struct {
+	// Waiting is the number of offsets before the latest offset that are not due.
+	Waiting int64
+	Delay   time.Duration
+}
+
+// StateOf reads the response for a partition's latest offset.
+func StateOf(p *kmsg.ListOffsetsResponseTopicPartition) (s State) {
 	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == tagged.DueOffset && len(value) >= 8 {
-			due, hasDelay = min(max(int64(binary.BigEndian.Uint64(value)), 0), p.Offset), true
+		if tag == tagged.DueOffset && len(value) >= 16 {
+			due, ms := int64(binary.BigEndian.Uint64(value)), binary.BigEndian.Uint64(value[8:])
+			s = State{Waiting: max(0, p.Offset-max(due, 0)), Delay: time.Duration(min(ms, math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
 		}
 	})
-	return due, hasDelay
+	return s
 }

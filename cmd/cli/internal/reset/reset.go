@@ -15,7 +15,7 @@ import (
 
 // Plan finds the new offsets of a group, and changes nothing.
 func Plan(ctx context.Context, admin *cli.Admin, targets map[cli.TopicPartition]offsetreset.Target, committed map[cli.TopicPartition]requests.Committed) ([]offsetreset.Change, error) {
-	r := offsetreset.Request{Targets: targets, Committed: map[cli.TopicPartition]int64{}, ShareLag: map[cli.TopicPartition]int64{}}
+	r := offsetreset.Request{Targets: targets, DelayOf: admin.DelayOf, Committed: map[cli.TopicPartition]int64{}, ShareLag: map[cli.TopicPartition]int64{}}
 	for tp, o := range committed {
 		r.Committed[tp] = o.At
 		if o.ShareLag != nil {

@@ -45,6 +45,7 @@ func newConsume(f *flags) *cobra.Command {
 			if err := c.prepareSearch(cmd, key, keyFormat, latest, props["group.id"]); err != nil {
 				return err
 			}
+			c.needsAll = (f.output == "json" || c.search != nil) && !c.follow && !cmd.Flags().Changed("waiting")
 			if err := c.preparePrinter(cmd, props); err != nil {
 				return err
 			}
@@ -85,9 +86,9 @@ type consumer struct {
 	only                         []int32
 	most                         int64
 	follow, decode, showProgress bool
-	// withWaiting includes the records that wait for their delay.
-	withWaiting bool
-	schemas     *schemaFlags
+	// withWaiting includes the records that wait for their delay. needsAll says that these must not be left out by default.
+	withWaiting, needsAll bool
+	schemas               *schemaFlags
 
 	// search is nil without --key.
 	search   *keySearch
@@ -156,8 +157,10 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if err != nil {
 		return cli.Refused(err)
 	}
-	if selected.onlyDue {
-		noteWaiting(c.session.Err, admin, maps.Keys(ends))
+	if waiting := describeWaiting(admin, maps.Keys(ends)); waiting != "" && c.needsAll { // an export or a search must not look complete
+		return fmt.Errorf("%s; add --waiting to include them, or --waiting=false to leave them out", waiting)
+	} else if waiting != "" && selected.onlyDue {
+		fmt.Fprintf(c.session.Err, "%s; --waiting prints them too\n", waiting)
 	}
 	unread := admin.Incomplete()
 	if unread != nil && c.follow {

@@ -64,7 +64,9 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 	all, err := partitions(ctx, admin, topics)
 	if err == nil && !c.follow {
 		_, _ = admin.OffsetsAt(ctx, all, cli.Latest) // only for the note; the reader reports a partition that does not respond
-		noteWaiting(c.session.Err, admin, slices.Values(all))
+		if waiting := describeWaiting(admin, slices.Values(all)); waiting != "" {
+			fmt.Fprintln(c.session.Err, waiting)
+		}
 	}
 	return cli.Refused(err)
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
@@ -95,17 +96,19 @@ func endsOf(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartiti
 	return ends, err
 }
 
-// noteWaiting says how many records a consumer does not get yet.
-func noteWaiting(out io.Writer, admin *cli.Admin, partitions iter.Seq[cli.TopicPartition]) {
+// describeWaiting says how many records a consumer does not get yet. It is empty if none wait.
+func describeWaiting(admin *cli.Admin, partitions iter.Seq[cli.TopicPartition]) string {
 	byTopic := map[string]int64{}
 	for tp := range partitions {
 		if waiting := admin.Waiting(tp); waiting > 0 {
 			byTopic[tp.Topic] += waiting
 		}
 	}
+	var counts []string
 	for _, topic := range sortedKeys(byTopic) {
-		fmt.Fprintf(out, "%s: %s not due yet because of delivery.delay.ms; without -g, --waiting prints them too\n", topic, text.Count(byTopic[topic], "record"))
+		counts = append(counts, fmt.Sprintf("%s: %s not due yet because of delivery.delay.ms", topic, text.Count(byTopic[topic], "record")))
 	}
+	return strings.Join(counts, "; ")
 }
 
 func (s selection) partitionsOf(ctx context.Context, admin *cli.Admin, topics []string) ([]cli.TopicPartition, error) {

@@ -23,6 +23,8 @@ type purge struct {
 	*flags
 	selection
 	dryRun, confirmed bool
+	// withWaiting allows the deletion of records that wait for their delay.
+	withWaiting bool
 }
 
 type purgedPartition struct {
@@ -57,6 +59,7 @@ func newTopicPurge(f *flags) *cobra.Command {
 	cmd.Flags().Int32SliceVarP(&p.partitions, "partition", "p", nil, "purge only these partitions, such as 0 or 0,3")
 	cmd.Flags().Lookup("partition").DefValue = "" // the help would show []
 	cmd.Flags().BoolVar(&p.dryRun, "dry-run", false, "only show the offsets; permissions and topic rules are not checked")
+	cmd.Flags().BoolVar(&p.withWaiting, "waiting", false, "in a topic with a delay, also delete the records that are not due yet")
 	addYesFlag(cmd, &p.confirmed)
 	return cmd
 }
@@ -129,11 +132,26 @@ func (p *purge) plan(ctx context.Context, admin *cli.Admin, topics []string) ([]
 		if p.to.Kind == offsetreset.Offset && p.to.N > stops[tp] {
 			return nil, beyondEnd(p.to.N, tp, stops[tp])
 		}
+		if admin.Waiting(tp) > 0 && !p.withWaiting {
+			if err := rejectWaiting(ctx, admin, tp, stops[tp]); err != nil {
+				return nil, err
+			}
+		}
 		if stops[tp] > starts[tp] {
 			planned = append(planned, purgedPartition{tp.Topic, tp.Partition, starts[tp], stops[tp]})
 		}
 	}
 	return planned, nil
+}
+
+// rejectWaiting fails if a purge would delete records that are not due. No lag shows that their consumers have still to read them.
+func rejectWaiting(ctx context.Context, admin *cli.Admin, tp cli.TopicPartition, stop int64) error {
+	due, err := endsOf(ctx, admin, []cli.TopicPartition{tp}, cli.Latest, true)
+	if err == nil && stop > due[tp] {
+		err = fmt.Errorf("%s has %s that no consumer could read yet, because of delivery.delay.ms; add --waiting to delete them too",
+			tp, text.Count(stop-due[tp], "record"))
+	}
+	return err
 }
 
 // explainFailedPurge supplies a message, because a DeleteRecords response has only codes.

@@ -96,7 +96,7 @@ func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]plac
 	overlap.Limited(atOnce, rows, func(i int, g groupRow) {
 		descriptions[i] = &requests.Group{}
 		if !g.Active() {
-			descriptions[i].Subscribes = g.Kind == "streams" || g.Protocol == "consumer"
+			descriptions[i].Subscribes = g.Kind == "streams" || g.Kind == "share" || g.Protocol == "consumer"
 			return
 		}
 		if d, err := v.describeAs(g.Kind, &g); err == nil { // the request for the offsets has reported a coordinator that fails

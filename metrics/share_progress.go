@@ -60,6 +60,7 @@ func (p ShareProgress) AddOffsets(ctx context.Context, groups []group.Progress) 
 	for i, l := range lookups {
 		if errs[i] != nil {
 			delete(l.of.Committed, l.topic)
+			delete(l.of.Incomplete, l.topic)
 			complete = false
 		}
 	}

@@ -124,7 +124,7 @@ func ofConsumerGroup(d *kmsg.ConsumerGroupDescribeResponseGroup) *Group {
 
 // OfShareGroup converts the description of a share group.
 func OfShareGroup(d *ShareGroup) *Group {
-	g := &Group{ID: d.GroupID, State: d.GroupState, Assignor: d.Assignor, Epoch: &d.GroupEpoch, Target: &d.AssignmentEpoch, Share: true}
+	g := &Group{ID: d.GroupID, State: d.GroupState, Assignor: d.Assignor, Epoch: &d.GroupEpoch, Target: &d.AssignmentEpoch, Share: true, Subscribes: true}
 	read := func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) (string, []int32) {
 		return t.Topic, t.Partitions
 	}

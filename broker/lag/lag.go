@@ -67,10 +67,10 @@ func (u Unread) Age(now time.Time) (age time.Duration, ok bool) {
 // Bounds are the results for positions from EndOf.
 type Bounds map[Position]Unread
 
-// Of returns the log start offset and the high watermark of a partition. Those of a deleted topic with the same name are not known.
+// Of returns the log start offset and the End of a partition. Those of a deleted topic with the same name are not known.
 func (b Bounds) Of(t *metadata.Topic, partition int32) (start, end int64, known bool) {
 	log, found := b[EndOf(t.Name, partition)]
-	return log.Start, log.End + log.Waiting, found && log.TopicID == metadata.FormatID(t.ID)
+	return log.Start, log.End, found && log.TopicID == metadata.FormatID(t.ID)
 }
 
 // StartOf is the position of a group without an offset. Its offset is 0 if the partition's leader has not responded.

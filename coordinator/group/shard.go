@@ -28,6 +28,8 @@ type Shard struct {
 	// few replicas are in sync.
 	writable func() error
 
+	delayed delayedTopics
+
 	// disconnections are soft state, by group and in the order of their moments; see disconnected.go.
 	disconnections map[string][]disconnection
 	lastMoment     moment

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestWaitingRecordsAreNoLag(t *testing.T) {
@@ -28,4 +29,27 @@ func TestWaitingRecordsAreNoLag(t *testing.T) {
 		n.AwaitPage("/ui/topics/orders", "3 records wait", "early")
 		n.AwaitPage("/ui/group?id=billing", "3 waiting", "2 <small>records")
 	})
+}
+
+// The member has never committed, and would begin at the end of the log after its restart.
+func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
+	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+				c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
+				c.CreateTopic("of-others", 1, 1, "delivery.delay.ms=600000")
+				c.Produce("orders", "retry")
+				opts := append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+				member := c.keepPolling(c.member("worker", opts...))
+				pass(30 * time.Second)
+				member.Close()
+				pass(10 * time.Minute)
+				c.finds(`Group billing has no members, and a lag of 1 in orders`)
+				if offsets, err := c.admin().FetchOffsets(t.Context(), "billing"); len(offsets) != 1 {
+					t.Errorf("the group has the offsets %v, %v", offsets, err)
+				}
+				c.consume(c.member("worker", opts...), 1)
+			})
+		})
+	}
 }

@@ -52,6 +52,11 @@ func TestLagOfAShareGroup(t *testing.T) {
 		} {
 			coordinator.AwaitPage("/metrics/kafka", series)
 		}
+
+		c.must(c.admin().UpdatePartitions(t.Context(), 2, "orders"))
+		c.must(c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).First())
+		c.finds(`Group billing has no members, and a lag of at most 4 in orders`)
+		coordinator.AwaitPage("/metrics/kafka", `kafka_consumergroup_lag_sum{consumergroup="billing",topic="orders"} 4`)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,10 +82,12 @@ func newGroupReset(f *flags) *cobra.Command {
 }
 
 func (r *groupReset) run(ctx context.Context, admin *cli.Admin, name string, out io.Writer) error {
-	// An error does not matter: a reset may create a consumer group, and the coordinator rejects a commit that does not fit the group.
+	// An error does not matter: a reset may create the group, and the coordinator rejects a commit that does not fit the group.
 	g := &cli.Group{Group: &requests.Group{ID: name}}
 	if found, err := groups(ctx, admin, []string{name}); err == nil {
 		g = found[0]
+	} else {
+		g.Share = slices.ContainsFunc(sortedKeys(ownSettings(ctx, admin, []*cli.Group{g})[name]), isShareSetting)
 	}
 	changes, err := r.plan(ctx, admin, g)
 	if admin.Incomplete() != nil { // the caller names the partitions
@@ -120,6 +123,10 @@ func (r *groupReset) run(ctx context.Context, admin *cli.Admin, name string, out
 	return r.print(out, rows, lines)
 }
 
+func isShareSetting(key string) bool {
+	return strings.HasPrefix(key, "share.") || strings.HasPrefix(key, "errors.deadletterqueue.")
+}
+
 func (r *groupReset) plan(ctx context.Context, admin *cli.Admin, g *cli.Group) ([]offsetreset.Change, error) {
 	own := admin.OffsetsOf(ctx, g)[g.ID]
 	if own.Err != nil {
@@ -146,6 +153,9 @@ func (r *groupReset) targets(ctx context.Context, admin *cli.Admin, g *cli.Group
 	found, err := groups(ctx, admin, []string{r.like})
 	if err != nil {
 		return nil, err
+	}
+	if found[0].Share {
+		return nil, fmt.Errorf("%s is a share group, which finishes records in any order, and so has no offsets to take; use --to", r.like)
 	}
 	others := admin.OffsetsOf(ctx, found[0])[r.like]
 	if others.Err != nil {

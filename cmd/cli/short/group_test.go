@@ -85,6 +85,13 @@ func TestGroupCommandsForAShareGroup(t *testing.T) {
 	member.Close()
 	shows("group reset workers --to 2", `jobs\s+0\s+\d\s+2\n`)
 	shows("group lag workers", `workers\s+jobs\s+0\s+2\s+4\s+2\s`)
+	must(t, b.Addr(), "", "topic alter jobs -p 2")
+	must(t, b.Addr(), "", "produce jobs -p 1 e f g")
+	shows("group list", `workers\s+Empty\s+0\s+5\n`)
+	wantPrinted(t, b.Addr(), "group reset next --like workers", "failed: workers is a share group")
+	must(t, b.Addr(), "", "group alter next -c share.delivery.count.limit=3")
+	must(t, b.Addr(), "", "group reset next -t jobs --to start")
+	shows("group describe next", "share group")
 	must(t, b.Addr(), "", "group delete workers")
 	if _, _, err := run(t, b.Addr(), "", "group lag workers"); err == nil {
 		t.Error("a deleted group has a lag")

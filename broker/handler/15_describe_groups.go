@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,7 +9,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // describeGroups answers DescribeGroups, versions 0 to 6: the state and the
@@ -19,27 +17,26 @@ import (
 func describeGroups(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	budget := b.responseBudget(r)
-	for _, id := range req.Groups {
-		if budget.full(&kmsg.DescribeGroupsResponse{Version: req.Version, Groups: last(resp.Groups)}) {
-			g := kmsg.NewDescribeGroupsResponseGroup()
-			g.Group, g.ErrorCode = id, errResponseFull.Code
-			resp.Groups = append(resp.Groups, g)
-			continue
-		}
-		g, err := readGroup[*kmsg.DescribeGroupsResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+	d := groupDescriber[kmsg.DescribeGroupsResponseGroup]{
+		describe: func(s *group.Shard, now time.Time, t runtime.Ticket, id string) runtime.Result {
 			return s.DescribeGroup(now, t, id, req.Version)
-		})
-		if err != nil {
-			failed := kmsg.NewDescribeGroupsResponseGroup()
-			failed.Group, failed.ErrorCode = id, protocol.Code(err)
-			g = &failed
-		}
-		g.AuthorizedOperations = math.MinInt32
+		},
+		failed: func(id string, code int16) kmsg.DescribeGroupsResponseGroup {
+			g := kmsg.NewDescribeGroupsResponseGroup()
+			g.Group, g.ErrorCode = id, code
+			return g
+		},
+		response: func(groups []kmsg.DescribeGroupsResponseGroup) kmsg.Response {
+			return &kmsg.DescribeGroupsResponse{Version: req.Version, Groups: groups}
+		},
+	}
+	resp.Groups = d.describeAll(b, r, req.Groups)
+	for i := range resp.Groups {
+		g := &resp.Groups[i]
+		g.AuthorizedOperations = notAsked
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = groupOperations
 		}
-		resp.Groups = append(resp.Groups, *g)
 	}
 	return resp, nil
 }

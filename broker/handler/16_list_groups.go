@@ -28,23 +28,30 @@ func listGroups(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	ctx, cancel := b.commitTimeout(r.Ctx)
 	defer cancel()
+	var reads []runtime.Started[*group.Shard]
 	for _, p := range slices.Sorted(maps.Keys(b.Groups.Partitions())) {
-		v, err := runtime.Read(ctx, b.Groups, p, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
+		reads = append(reads, runtime.StartRead(ctx, b.Groups, p, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 			return s.ListGroups(now, t, req.StatesFilter, req.TypesFilter)
-		})
+		}))
+	}
+	var lists [][]kmsg.ListGroupsResponseGroup
+	for _, read := range reads {
+		read.Wait(ctx, nil)
+		v, err := read.Result()
 		if errors.Is(err, kerr.NotCoordinator) {
 			continue // another broker's by now
 		}
 		if err != nil {
-			resp.ErrorCode, resp.Groups = protocol.Code(coordinatorError(runtime.InTime(ctx, err))), nil
+			resp.ErrorCode = protocol.Code(coordinatorError(runtime.InTime(ctx, err)))
 			return resp, nil
 		}
 		groups, _ := v.([]kmsg.ListGroupsResponseGroup)
 		if err := r.take(len(groups) * listedMemory); err != nil {
 			return nil, err
 		}
-		resp.Groups = append(resp.Groups, groups...)
+		lists = append(lists, groups)
 	}
+	resp.Groups = slices.Concat(lists...)
 	return resp, nil
 }
 

@@ -1,16 +1,11 @@
 package handler
 
 import (
-	"math"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // consumerGroupDescribe answers ConsumerGroupDescribe, versions 0 and 1
@@ -19,33 +14,27 @@ import (
 func consumerGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	budget := b.responseBudget(r)
-	for _, id := range req.Groups {
-		if !b.consumerProtocol() {
+	d := groupDescriber[kmsg.ConsumerGroupDescribeResponseGroup]{
+		describe: (*group.Shard).DescribeConsumerGroup,
+		failed: func(id string, code int16) kmsg.ConsumerGroupDescribeResponseGroup {
 			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = id, kerr.UnsupportedVersion.Code
-			resp.Groups = append(resp.Groups, g)
-			continue
-		}
-		if budget.full(&kmsg.ConsumerGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}) {
-			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = id, errResponseFull.Code
-			resp.Groups = append(resp.Groups, g)
-			continue
-		}
-		g, err := readGroup[*kmsg.ConsumerGroupDescribeResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.DescribeConsumerGroup(now, t, id)
-		})
-		if err != nil {
-			failed := kmsg.NewConsumerGroupDescribeResponseGroup()
-			failed.Group, failed.ErrorCode = id, protocol.Code(err)
-			g = &failed
-		}
-		g.AuthorizedOperations = math.MinInt32
+			g.Group, g.ErrorCode = id, code
+			return g
+		},
+		response: func(groups []kmsg.ConsumerGroupDescribeResponseGroup) kmsg.Response {
+			return &kmsg.ConsumerGroupDescribeResponse{Version: req.Version, Groups: groups}
+		},
+	}
+	if !b.consumerProtocol() {
+		d.unsupported = kerr.UnsupportedVersion
+	}
+	resp.Groups = d.describeAll(b, r, req.Groups)
+	for i := range resp.Groups {
+		g := &resp.Groups[i]
+		g.AuthorizedOperations = notAsked
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = groupOperations
 		}
-		resp.Groups = append(resp.Groups, *g)
 	}
 	return resp, nil
 }

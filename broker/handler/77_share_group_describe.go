@@ -1,15 +1,11 @@
 package handler
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // shareGroupDescribe answers ShareGroupDescribe, version 1 (KIP-932): epochs, members, and what
@@ -17,29 +13,27 @@ import (
 func shareGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.ShareGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
-	budget := b.responseBudget(r)
-	for _, id := range req.GroupIDs {
-		g, err := &kmsg.ShareGroupDescribeResponseGroup{}, error(nil)
-		switch {
-		case !b.shareGroups():
-			err = kerr.UnsupportedVersion
-		case budget.full(&kmsg.ShareGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
-			err = errResponseFull
-		default:
-			g, err = readGroup[*kmsg.ShareGroupDescribeResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-				return s.DescribeShareGroup(now, t, id)
-			})
-		}
-		if err != nil {
-			failed := kmsg.NewShareGroupDescribeResponseGroup()
-			failed.GroupID, failed.ErrorCode = id, protocol.Code(err)
-			g = &failed
-		}
+	d := groupDescriber[kmsg.ShareGroupDescribeResponseGroup]{
+		describe: (*group.Shard).DescribeShareGroup,
+		failed: func(id string, code int16) kmsg.ShareGroupDescribeResponseGroup {
+			g := kmsg.NewShareGroupDescribeResponseGroup()
+			g.GroupID, g.ErrorCode = id, code
+			return g
+		},
+		response: func(groups []kmsg.ShareGroupDescribeResponseGroup) kmsg.Response {
+			return &kmsg.ShareGroupDescribeResponse{Version: req.Version, Groups: groups}
+		},
+	}
+	if !b.shareGroups() {
+		d.unsupported = kerr.UnsupportedVersion
+	}
+	resp.Groups = d.describeAll(b, r, req.GroupIDs)
+	for i := range resp.Groups {
+		g := &resp.Groups[i]
 		g.AuthorizedOperations = notAsked
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = groupOperations
 		}
-		resp.Groups = append(resp.Groups, *g)
 	}
 	return resp, nil
 }

@@ -1,15 +1,11 @@
 package handler
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // streamsGroupDescribe answers StreamsGroupDescribe, versions 0 and 1 (KIP-1071): the topology, epochs,
@@ -18,34 +14,30 @@ import (
 func streamsGroupDescribe(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.StreamsGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
-	budget := b.responseBudget(r)
-	for _, id := range req.Groups {
-		g, err := &kmsg.StreamsGroupDescribeResponseGroup{}, error(nil)
-		switch {
-		case !b.streamsGroups():
-			err = kerr.UnsupportedVersion
-		case budget.full(&kmsg.StreamsGroupDescribeResponse{Version: req.Version, Groups: last(resp.Groups)}):
-			err = errResponseFull
-		default:
-			g, err = readGroup[*kmsg.StreamsGroupDescribeResponseGroup](r.Ctx, b, id, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-				return s.DescribeStreamsGroup(now, t, id)
-			})
-		}
-		if err != nil {
-			failed := kmsg.NewStreamsGroupDescribeResponseGroup()
-			failed.Group, failed.ErrorCode = id, protocol.Code(err)
-			g = &failed
-		}
+	d := groupDescriber[kmsg.StreamsGroupDescribeResponseGroup]{
+		describe: (*group.Shard).DescribeStreamsGroup,
+		failed: func(id string, code int16) kmsg.StreamsGroupDescribeResponseGroup {
+			g := kmsg.NewStreamsGroupDescribeResponseGroup()
+			g.Group, g.ErrorCode = id, code
+			return g
+		},
+		response: func(groups []kmsg.StreamsGroupDescribeResponseGroup) kmsg.Response {
+			return &kmsg.StreamsGroupDescribeResponse{Version: req.Version, Groups: groups}
+		},
+	}
+	if !b.streamsGroups() {
+		d.unsupported = kerr.UnsupportedVersion
+	}
+	resp.Groups = d.describeAll(b, r, req.Groups)
+	for i := range resp.Groups {
+		g := &resp.Groups[i]
 		g.AuthorizedOperations = notAsked
-		if g.ErrorCode == 0 {
-			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = groupOperations
-			}
-			if req.IncludeTopologyDescription {
-				g.TopologyDescriptionStatus = noTopologyDescription
-			}
+		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+			g.AuthorizedOperations = groupOperations
 		}
-		resp.Groups = append(resp.Groups, *g)
+		if req.IncludeTopologyDescription && g.ErrorCode == 0 {
+			g.TopologyDescriptionStatus = noTopologyDescription
+		}
 	}
 	return resp, nil
 }

@@ -32,12 +32,20 @@ const responseMemoryFactor = 4
 
 // full reports whether nothing more fits after part, a response that holds only the item that was added last (see last).
 func (r *responseBudget) full(part kmsg.Response) bool {
+	r.spend(r.length(part))
+	return r.left < 0
+}
+
+func (r *responseBudget) length(part kmsg.Response) int {
 	r.scratch = protocol.AppendResponseBody(r.scratch[:0], part)
-	r.left -= len(r.scratch)
-	if r.left >= 0 && r.r.take(responseMemoryFactor*len(r.scratch)) != nil {
+	return len(r.scratch)
+}
+
+func (r *responseBudget) spend(bytes int) {
+	r.left -= bytes
+	if r.left >= 0 && r.r.take(responseMemoryFactor*bytes) != nil {
 		r.left = -1
 	}
-	return r.left < 0
 }
 
 // last is the last element of s, if it has any.

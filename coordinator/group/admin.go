@@ -13,7 +13,11 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 )
 
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	keys := slices.AppendSeq(make([]K, 0, len(m)), maps.Keys(m))
+	slices.Sort(keys)
+	return keys
+}
 
 // DescribeGroup describes one classic group. A group that does not exist is
 // Dead; from v6 on it is GROUP_ID_NOT_FOUND.
@@ -52,7 +56,7 @@ func (s *Shard) DescribeGroup(_ time.Time, t runtime.Ticket, id string, version 
 // an empty filter lets all through. Names of states and types are compared
 // without regard to case, as Kafka does.
 func (s *Shard) ListGroups(_ time.Time, t runtime.Ticket, stateFilter, typeFilter []string) runtime.Result {
-	var out []kmsg.ListGroupsResponseGroup
+	out := make([]kmsg.ListGroupsResponseGroup, 0, len(s.groups))
 	states, types := names(stateFilter), names(typeFilter)
 	for _, id := range sortedKeys(s.groups) {
 		g := s.groups[id]

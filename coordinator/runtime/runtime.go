@@ -155,19 +155,19 @@ type Handler[S Shard] func(s S, now time.Time, t Ticket) Result
 // COORDINATOR_LOAD_IN_PROGRESS (also while the shard is a standby), MESSAGE_TOO_LARGE, the error that Append returned, or an
 // error that the handler put into its reply.
 func (r *Runtime[S]) Call(ctx context.Context, partition int32, h Handler[S]) (any, error) {
-	return r.call(ctx, partition, h, false)
-}
-
-func (r *Runtime[S]) call(ctx context.Context, partition int32, h Handler[S], reads bool) (any, error) {
-	s := r.start(partition, h, reads)
+	s := r.start(partition, h, false)
 	s.Wait(ctx, nil)
 	return s.Result()
 }
 
-func (r *Runtime[S]) start(partition int32, h Handler[S], reads bool) Started[S] {
+func (r *Runtime[S]) loopOf(partition int32) *loop[S] {
 	r.mu.Lock()
-	l := r.shards[partition]
-	r.mu.Unlock()
+	defer r.mu.Unlock()
+	return r.shards[partition]
+}
+
+func (r *Runtime[S]) start(partition int32, h Handler[S], reads bool) Started[S] {
+	l := r.loopOf(partition)
 	if l == nil {
 		return Started[S]{outcome: outcome{err: fmt.Errorf("%s coordinator, partition %d: %w", r.o.Name, partition, kerr.NotCoordinator)}}
 	}

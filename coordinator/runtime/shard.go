@@ -96,6 +96,8 @@ type Result struct {
 	// must not if they are lost. A load forgets what it finds undone; Loaded
 	// has to ask for it again.
 	Effects []any
+	// committed means that Replies depend on no uncommitted record.
+	committed bool
 }
 
 // Shard is the state of one partition of a coordinator's topic. All methods

@@ -17,10 +17,9 @@ type CopiedLog interface {
 
 // Read is Call for a handler that changes nothing. A standby shard runs it, too.
 func Read[S Shard](ctx context.Context, c Caller[S], partition int32, h Handler[S]) (any, error) {
-	if r, ok := c.(*Runtime[S]); ok {
-		return r.call(ctx, partition, h, true)
-	}
-	return c.Call(ctx, partition, h)
+	s := StartRead(ctx, c, partition, h)
+	s.Wait(ctx, nil)
+	return s.Result()
 }
 
 // Sleeper is the progress of a standby shard.

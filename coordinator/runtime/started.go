@@ -18,6 +18,14 @@ func Start[S Shard](ctx context.Context, c Caller[S], partition int32, h Handler
 	return s
 }
 
+// StartRead begins a Read.
+func StartRead[S Shard](ctx context.Context, c Caller[S], partition int32, h Handler[S]) Started[S] {
+	if r, ok := c.(*Runtime[S]); ok {
+		return r.start(partition, h, true)
+	}
+	return Start(ctx, c, partition, h)
+}
+
 // Decided reports whether Result is valid.
 func (s *Started[S]) Decided() bool {
 	if s.call != nil && len(s.call.reply) > 0 {

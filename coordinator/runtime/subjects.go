@@ -83,6 +83,8 @@ func (l *loop[S]) needNotWait(r *Result) bool {
 	switch {
 	case l.next <= l.highWatermark.Load():
 		return false // nothing holds them up
+	case r.committed:
+		return !l.isStopped()
 	case r.ReadUpTo > 0:
 		return r.ReadUpTo <= l.highWatermark.Load() && !l.isStopped()
 	case r.Overview:
@@ -98,4 +100,26 @@ func About[S Shard](subject string, h Handler[S]) Handler[S] {
 		r.Subject = subject
 		return r
 	}
+}
+
+// StartReadEach begins a read of many subjects of one shard that waits for no record. It leaves out the subjects with uncommitted
+// records, for which the caller uses Read, and stops when read returns false. The result is a []T with the indexes of subjects.
+func StartReadEach[S Shard, T any](c Caller[S], partition int32, subjects []string, read func(S, time.Time, string) (T, bool)) Started[S] {
+	r, ok := c.(*Runtime[S])
+	if !ok {
+		return Started[S]{}
+	}
+	l := r.loopOf(partition)
+	if l == nil {
+		return Started[S]{}
+	}
+	return l.start(func(s S, now time.Time, t Ticket) Result {
+		results, more := make([]T, len(subjects)), l.uncommitted.subjects != nil
+		for i := 0; i < len(subjects) && more; i++ {
+			if !l.uncommitted.has(subjects[i]) {
+				results[i], more = read(s, now, subjects[i])
+			}
+		}
+		return Result{committed: true, Replies: []Reply{{Ticket: t, Response: results}}}
+	}, true)
 }

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,6 +51,14 @@ func TestReadWaitsOnlyForItsSubject(t *testing.T) {
 				if got := answered(read(subject)); got != want {
 					t.Errorf("before epoch %d, the read of %s is answered: %v", epoch, subject, got)
 				}
+			}
+			each := StartReadEach(Caller[*register](r), 0, []string{"busy", "quiet", "pending", "last", "beyond"},
+				func(_ *register, _ time.Time, subject string) (string, bool) { return subject, subject != "last" })
+			synctest.Wait()
+			each.Decided()
+			result, err := each.Result()
+			if got, _ := result.([]string); !slices.Equal(got, []string{"", "quiet", "", "last", ""}) {
+				t.Errorf("before epoch %d, a read of all subjects returns %q, %v", epoch, got, err)
 			}
 			r.Elected(0, epoch, log)
 			synctest.Wait()

@@ -134,8 +134,10 @@ func newGroupLag(f *flags) *cobra.Command {
 					if l.Offset != nil {
 						offset = strconv.FormatInt(*l.Offset, 10)
 					}
-					cells := []any{l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
-						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind())}
+					cells := []any{
+						l.Group, l.Topic, int64(l.Partition), offset, unless(l.Incomplete, l.End),
+						unless(l.Incomplete, upperBound(cmd, l.AtMost, l.Lag)), cmp.Or(hostCell(cmd.OutOrStdout(), l.Host), "-"), upperBound(cmd, l.AtMost, l.behind()),
+					}
 					if anyWaiting {
 						cells = append(cells, l.Waiting)
 					}

@@ -48,7 +48,7 @@ func offsetFetch(b *Broker, r *Request) (kmsg.Response, error) {
 	resp.ErrorCode = g.ErrorCode
 	for _, t := range g.Topics {
 		rt := kmsg.NewOffsetFetchResponseTopic()
-		rt.Topic = t.Topic
+		rt.Topic, rt.Partitions = t.Topic, slices.Grow(rt.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode

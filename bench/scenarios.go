@@ -99,6 +99,8 @@ var scenarios = []scenario{
 	{number: "42.2", run: (*bench).waitingRecords, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "42.3", run: (*bench).delayedCosts, uses: ownBrokers, limit: 5 * time.Minute},
 	{number: "42.4", run: (*bench).badJobs, uses: ownBrokers, limit: 5 * time.Minute},
+	{number: "43.1", run: (*bench).adminRequests, uses: ownBrokers, limit: 6 * time.Minute},
+	{number: "43.2", run: (*bench).commands, uses: ownBrokers, limit: 6 * time.Minute, needs: "kcat, and Python with Confluent's serializers"},
 	{number: "24", run: (*bench).manyPartitionsFailover, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "5", run: (*bench).tlsFetch, uses: ownBrokers, limit: 3 * time.Minute},
 	{number: "10.3", run: (*bench).loadCoordinator, uses: ownBrokers, limit: 6 * time.Minute},

@@ -232,8 +232,13 @@ func RecordsPython(url string) (program string, args []string, err error) {
 	return registryPython("records.py", url)
 }
 
+// RegistryPythonBin is an interpreter with Confluent's serializers.
+func RegistryPythonBin() (string, error) {
+	return pythonWith("python-registry", "registry-requirements.txt")
+}
+
 func registryPython(script, url string) (program string, args []string, err error) {
-	python, err := pythonWith("python-registry", "registry-requirements.txt")
+	python, err := RegistryPythonBin()
 	return python, pythonArgs(script, url), err
 }
 

@@ -21,7 +21,7 @@ import (
 //   - A topic was created after one of its subscribers had joined. OffsetFetch returns 0, and nothing is stored.
 //
 // A group that never commits gets no offset, because it would read the same records after each restart. Neither does a group whose
-// consumers assign their own partitions, because it may never want the others. offsets_delay.go has the exception for topics with a delay.
+// consumers assign their own partitions, because it may never want the others. offsets_delay.go has the rule for topics with a delay.
 
 // LogBounds returns the log start offset and the end for consumers that a sample has found in a partition of the topic with t's id.
 type LogBounds func(t *metadata.Topic, partition int32) (start, end int64, known bool)
@@ -64,9 +64,6 @@ func (r reading) isAdded(partition int32) bool {
 
 // lacks is false while a transaction holds an offset, which a later record in the log would overrule.
 func (r reading) lacks(partition int32) bool {
-	if r.offsets == nil {
-		return true
-	}
 	tp := topicPartition{Topic: r.topic.Name, Partition: partition}
 	o, has := r.offsets.committed.get(tp)
 	return !(has && o.isOf(r.topic.ID)) && !r.offsets.isUnstable(tp)
@@ -120,7 +117,7 @@ func BeginSampled(groups []Progress, bounds LogBounds) runtime.Handler[*Shard] {
 	return func(s *Shard, now time.Time, ticket runtime.Ticket) runtime.Result {
 		st := rejectable(now)
 		for _, g := range groups {
-			if s.misplaced(g.Group) {
+			if s.offsets[g.Group] == nil || s.misplaced(g.Group) {
 				continue
 			}
 			for _, topic := range sortedKeys(g.Incomplete) {

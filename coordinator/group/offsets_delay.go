@@ -7,7 +7,7 @@ import (
 
 // In a topic with a delay, a group's first commit comes a whole delay after the first record. A consumer that restarts meanwhile would
 // begin at the end of the log, behind the waiting records, and the group would have no lag when they become due. So a running group gets
-// its first offset in each partition without a due record, whether or not it has ever committed.
+// its first offset in each partition without a due record, if it has committed in any topic.
 
 // delayedTopics has the names of the topics with a delay, as of one revision of the metadata.
 type delayedTopics struct {
@@ -15,7 +15,7 @@ type delayedTopics struct {
 	names    []string
 }
 
-// subscribedWithDelay returns the topics with a delay to which a group's members are known to subscribe.
+// subscribedWithDelay returns the topics with a delay to which the members of a group with offsets are known to subscribe.
 func (s *Shard) subscribedWithDelay(id string) []string {
 	if img := s.image(); img.Revision != s.delayed.revision {
 		s.delayed = delayedTopics{revision: img.Revision}
@@ -25,8 +25,8 @@ func (s *Shard) subscribedWithDelay(id string) []string {
 			}
 		}
 	}
-	g := s.groups[id]
-	if len(s.delayed.names) == 0 || memberCount(g) == 0 || !subscribes(g) || s.share(id) != nil {
+	g, offsets := s.groups[id], s.offsets[id]
+	if len(s.delayed.names) == 0 || offsets == nil || len(offsets.committed.topics) == 0 || memberCount(g) == 0 || !subscribes(g) || s.share(id) != nil {
 		return nil
 	}
 	if classic := s.classic(id); classic != nil && classic.subscriptions() == nil {

@@ -31,13 +31,17 @@ func TestWaitingRecordsAreNoLag(t *testing.T) {
 	})
 }
 
-// The member has never committed, and would begin at the end of the log after its restart.
+// The group has committed only in another topic, and would begin at the end of the log after its restart.
 func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
 	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, nodes(1), func(t *testing.T, c cluster) {
 				c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
 				c.CreateTopic("of-others", 1, 1, "delivery.delay.ms=600000")
+				c.CreateTopic("first-tries", 1, 1)
+				var elsewhere kadm.Offsets
+				elsewhere.AddOffset("first-tries", 0, 0, -1)
+				c.must(nil, c.admin().CommitAllOffsets(t.Context(), "billing", elsewhere))
 				c.Produce("orders", "retry")
 				opts := append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 				member := c.keepPolling(c.member("worker", opts...))
@@ -45,11 +49,23 @@ func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
 				member.Close()
 				pass(10 * time.Minute)
 				c.finds(`Group billing has no members, and a lag of 1 in orders`)
-				if offsets, err := c.admin().FetchOffsets(t.Context(), "billing"); len(offsets) != 1 {
+				if offsets, err := c.admin().FetchOffsets(t.Context(), "billing"); len(offsets) != 2 {
 					t.Errorf("the group has the offsets %v, %v", offsets, err)
 				}
 				c.consume(c.member("worker", opts...), 1)
 			})
 		})
 	}
+}
+
+// With an offset, such a group would read the same records after each restart.
+func TestGroupThatNeverCommitsGetsNoOffsetInADelayedTopic(t *testing.T) {
+	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+		c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
+		c.keepPolling(c.member("cache"))
+		pass(30 * time.Second)
+		if offsets, err := c.admin().FetchOffsets(t.Context(), "billing"); err != nil || len(offsets) != 0 {
+			t.Errorf("the group has the offsets %v, %v", offsets, err)
+		}
+	})
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // shareWorker joins the share group billing, which reads the topic orders from its start.
@@ -54,6 +56,7 @@ func TestLagOfAShareGroup(t *testing.T) {
 		}
 
 		c.must(c.admin().UpdatePartitions(t.Context(), 2, "orders"))
+		c.Await("the added partition", func(img *metadata.Image) bool { return len(img.Topic("orders").Partitions) == 2 })
 		c.must(c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).First())
 		c.finds(`Group billing has no members, and a lag of at most 4 in orders`)
 		coordinator.AwaitPage("/metrics/kafka", `kafka_consumergroup_lag_sum{consumergroup="billing",topic="orders"} 4`)

@@ -69,7 +69,7 @@ func TestPagesSayThatColdRecordsAreMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		site := newColdSite(t, time.Hour)
 		body := get(t, site, topicURL("t", "/download")).Body.String()
-		if records := strings.Count(body, "value-"); records != 100 || !strings.Contains(body, `"incomplete":true`) {
+		if records := strings.Count(body, "value-"); records != 0 || !strings.Contains(body, `"incomplete":true`) {
 			t.Errorf("the download has %d records, and the end is %q", records, body[max(0, len(body)-200):])
 		}
 		search := topicURL("t", "?q=value-0007")

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 // downloadTime is how long a download may hold one of the places for searches.
@@ -46,12 +48,36 @@ func (v *visit) download() (*download, error) {
 	if err != nil {
 		return nil, &failure{http.StatusBadRequest, "The search was not understood: " + err.Error() + "."}
 	}
-	s, err := v.scan(t, form)
+	s, err := v.scanOldestFirst(t, form)
 	if err != nil {
 		return nil, err
 	}
 	s.until, s.mostBytes, s.marksAborted = v.site.o.Now().Add(downloadTime), math.MaxInt64, true
 	return &download{s, wanted}, nil
+}
+
+// scanOldestFirst reads forwards what a page would show, because an import would otherwise end with the oldest value of each key.
+func (v *visit) scanOldestFirst(t *metadata.Topic, form searchForm) (*scan, error) {
+	if form.Order == oldestFirst {
+		return v.scan(t, form)
+	}
+	last := form.From // where a page with the newest record first begins
+	form.Order, form.From = oldestFirst, ""
+	s, err := v.scan(t, form)
+	if err != nil {
+		return nil, err
+	}
+	var read []partition
+	for _, stream := range s.streams {
+		read = append(read, stream.partition)
+	}
+	ends, err := v.begin(read, last, true)
+	for _, stream := range s.streams {
+		if end, ok := ends[stream.partition]; ok {
+			stream.end = min(stream.end, end)
+		}
+	}
+	return s, err
 }
 
 // send returns an error only as long as it has sent nothing. Later, the last line says what is missing.
@@ -100,5 +126,9 @@ func exported(r *record) *recordjson.Record {
 }
 
 func (d decoded) exported(data []byte) recordjson.Data {
-	return recordjson.Data{Bytes: data, Binary: !readable(data), Decoded: d.json, Schema: d.schema, Type: d.typeName()}
+	out := recordjson.Data{Bytes: data, Binary: !readable(data), Schema: d.schema, Type: d.typeName()}
+	if d.json != nil {
+		out.Decoded, _ = decode.ReversibleJSON(d.by, d.payload) // if the names make it too large, the bytes remain
+	}
+	return out
 }

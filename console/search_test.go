@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,16 +44,23 @@ func TestNewestFirstBeginsAtTheOffset(t *testing.T) {
 
 func TestDownload(t *testing.T) {
 	s := numbered(t, 300).site()
-	const want = `{"topic":"t","partition":0,"offset":7,"time":"1970-01-01T00:00:00.007Z","keyBase64":"/w==","value":"value-7.","headers":[]}` + "\n"
+	const want = `{"topic":"t","partition":0,"offset":7,"time":"1970-01-01T00:00:00.007Z","key":{"$base64":"/w=="},"keyBase64":"/w==","value":"value-7.","headers":[]}` + "\n"
 	if got := get(t, s, "/ui/topics/t/download?q=-7.").Body.String(); got != want {
 		t.Errorf("got %s", got)
+	}
+
+	for query, want := range map[string]string{"at=2": "value-0.value-1.value-2.", "at=298&order=oldest": "value-298.value-299."} {
+		body := get(t, s, "/ui/topics/t/download?"+query).Body.String()
+		if got := strings.Join(regexp.MustCompile(`value-\d+\.`).FindAllString(body, -1), ""); got != want {
+			t.Errorf("%s: got %s", query, got)
+		}
 	}
 
 	// With a clock that races, the records come in several files, each once.
 	var seconds atomic.Int64
 	s.o.Now = func() time.Time { return time.Unix(seconds.Add(1), 0) }
 	files, offset := 0, 0
-	for next := "/ui/topics/t/download?order=oldest"; next != ""; files++ {
+	for next := "/ui/topics/t/download"; next != ""; files++ {
 		for text := range strings.Lines(get(t, s, next).Body.String()) {
 			var line struct {
 				Offset int

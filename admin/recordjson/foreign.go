@@ -57,12 +57,10 @@ func (r *Reader) checkForeign(record *Record, key, value *dataFields) error {
 		return errors.New(`rpk has replaced binary data with \ufffd; export the records with gregor consume -o json`)
 	}
 	isReplaced := func(data []byte) bool { return bytes.Contains(data, []byte("\ufffd")) && utf8.Valid(data) }
-	if isReplaced(key.content) || isReplaced(value.content) || slices.ContainsFunc(record.Headers, func(h Header) bool { return isReplaced(h.Value) }) {
-		r.Warn("the input has the character U+FFFD, which rpk and jq write in place of binary data; gregor consume -o json keeps such data")
-	}
+	record.MayBeReplaced = isReplaced(key.content) || isReplaced(value.content) ||
+		slices.ContainsFunc(record.Headers, func(h Header) bool { return isReplaced(h.Value) })
 	if r.exporter == byRpk && !value.present && value.binary == nil && record.Topic != "" && record.Offset >= 0 {
-		r.Warn("records of rpk without a value become tombstones, although older versions of rpk also leave an empty value out")
-		value.present = true
+		record.LacksValue, value.present = true, true
 	}
 	return nil
 }

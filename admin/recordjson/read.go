@@ -47,7 +47,7 @@ func (r *Reader) Next() (Record, error) {
 	return record, nil
 }
 
-var errUnknownField = errors.New("unknown field; a record has key, value, headers, time and partition, and binary data in keyBase64 and valueBase64")
+var errUnknownField = errors.New(`unknown field; a record has key, value, headers, time and partition, and binary data is {"$base64":"..."}`)
 
 func (r *Reader) field(name []byte, record *Record, key, value *dataFields) (err error) {
 	if suffix, ok := bytes.CutPrefix(name, []byte("key")); ok {
@@ -186,8 +186,11 @@ func (r *Reader) headers() (headers []Header, _ error) {
 		err = r.members(func(name []byte) error {
 			key := string(name)
 			var value dataFields
-			err := r.dataField(nil, &value)
-			headers = append(headers, Header{Key: key, Value: value.content})
+			if err := r.content(&value); err != nil {
+				return err
+			}
+			data, err := value.data("value")
+			headers = append(headers, Header{Key: key, Value: data.Bytes})
 			return err
 		})
 		return headers, err
@@ -288,8 +291,12 @@ func (r *Reader) binary(f *dataFields) error {
 	if text == nil {
 		return err
 	}
-	f.binary, err = base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(text, "=\r\n"))
+	f.binary, err = fromBase64(text)
 	return err
+}
+
+func fromBase64(text []byte) ([]byte, error) {
+	return base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(text, "=\r\n"))
 }
 
 // unquote copies the text of a string that the decoder has validated.
@@ -307,7 +314,9 @@ func unquote(value jsontext.Value) []byte {
 func (f *dataFields) data(name string) (Data, error) {
 	switch {
 	case f.schema != "" && f.present:
-		return f.decoded(), nil
+		return f.decoded(name)
+	case !f.isString && bytes.HasPrefix(f.content, []byte(binaryPrefix)):
+		return f.wrapped(name)
 	case f.binary == nil:
 		return Data{Bytes: f.content, Type: f.typeName}, nil
 	case f.content != nil:
@@ -316,18 +325,36 @@ func (f *dataFields) data(name string) (Data, error) {
 	return Data{Bytes: f.binary}, nil
 }
 
-func (f *dataFields) decoded() Data {
+// wrapped reads binary data in the field itself.
+func (f *dataFields) wrapped(name string) (Data, error) {
+	quoted := jsontext.Value(f.content[len(binaryPrefix) : len(f.content)-1])
+	if quoted.Kind() != '"' || !quoted.IsValid() {
+		return Data{}, fmt.Errorf(`%s: binary data is an object with only the string "$base64"`, name)
+	}
+	data, err := fromBase64(unquote(quoted))
+	switch {
+	case err != nil:
+		return Data{}, fmt.Errorf("%s: %w", name, err)
+	case f.binary != nil && !bytes.Equal(f.binary, data):
+		return Data{}, fmt.Errorf("%s and %sBase64 differ; remove one of them", name, name)
+	}
+	return Data{Bytes: data}, nil
+}
+
+func (f *dataFields) decoded(name string) (Data, error) {
 	d := Data{Decoded: f.content, Schema: f.schema, Type: f.typeName}
 	if f.isString {
 		d.Decoded = appendString(nil, f.content)
 	} else if f.content == nil {
 		d.Decoded = []byte("null")
 	}
-	switch {
-	case f.checksum == checksum(d.Decoded):
+	switch unchanged, err := isUnchanged(d.Decoded, f.checksum); {
+	case err != nil:
+		return Data{}, fmt.Errorf("%s: %w; use jq 1.7 or later, or export without --decode. If you mean the rounded number, remove %[1]sChecksum", name, err)
+	case unchanged:
 		d.Bytes = f.binary
 	case f.content == nil: // edited into a tombstone
-		return Data{}
+		return Data{}, nil
 	}
-	return d
+	return d, nil
 }

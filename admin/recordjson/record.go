@@ -4,13 +4,7 @@
 // Reading what was written gives the same bytes, and keeps null apart from empty. A Reader also takes the JSON of kcat and rpk.
 package recordjson
 
-import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"hash/crc32"
-	"time"
-)
+import "time"
 
 // Record is one JSON object.
 type Record struct {
@@ -23,6 +17,9 @@ type Record struct {
 	// Headers are left out of the JSON if they are nil.
 	Headers     []Header
 	Transaction Transaction
+	// MayBeReplaced says that the export of another program has U+FFFD, which may stand for lost bytes. LacksValue says that
+	// rpk has left the value out, which may have been null or empty. Only a Reader sets them.
+	MayBeReplaced, LacksValue bool
 }
 
 // Header is a header of a record. A nil Value is null.
@@ -37,8 +34,7 @@ type Header struct {
 type Data struct {
 	// Bytes are what the log holds. A Reader leaves them nil if Decoded was edited, or came without them.
 	Bytes []byte
-	// Binary writes undecoded Bytes in base64 even if they are valid UTF-8, and without a null beside them. Scripts that read
-	// the console's downloads take a null value for a tombstone.
+	// Binary writes undecoded Bytes in base64 even if they are valid UTF-8.
 	Binary bool
 	// Decoded is the JSON that Schema makes of Bytes, or nil.
 	Decoded []byte
@@ -57,20 +53,3 @@ const (
 	// Unknown is a record of a transaction whose outcome the exporting program did not know.
 	Unknown Transaction = "unknown"
 )
-
-// checksum lets a Reader notice that decoded JSON was edited, so that the original bytes never silently replace the edit.
-func checksum(decoded []byte) string {
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(canonical(decoded)))
-}
-
-// SameJSON says whether two texts differ at most in what jq changes in passing.
-func SameJSON(a, b []byte) bool { return bytes.Equal(a, b) || bytes.Equal(canonical(a), canonical(b)) }
-
-// canonical removes what jq changes in passing: spaces, escapes, the order of members, and digits beyond a float64.
-func canonical(text []byte) []byte {
-	var value any
-	if json.Unmarshal(text, &value) == nil { // fails for a number beyond the range of a float64
-		text, _ = json.Marshal(value)
-	}
-	return text
-}

@@ -37,6 +37,8 @@ func TestLayoutsGiveTheSameRecords(t *testing.T) {
 		first + "\n" + second + "\n",
 		"\r\n" + first + "\r\n\r\n  " + second,
 		indented.String(),
+		first + `{"value":{ "$base64": "\/w==" }}`,
+		first + `{"value":{"$base64":"/w=="},"valueBase64":"/w"}`,
 		"[" + first + "]\n[]\n[" + second + "]",
 		`{"headers":{"h":1},"value":"{\"n\":1.50}","k\u0065y":"a","time":null} {"value":null,"valueBase64":"\/w"}`,
 	} {
@@ -52,21 +54,21 @@ const fromKcat = `{"topic":"t","partition":1,"offset":2,"tstype":"create","ts":1
 func TestExportsOfKcatAndRpk(t *testing.T) {
 	const place = `"topic":"t","timestamp":1500,"partition":1,"offset":2}`
 	for _, c := range []struct {
-		text, warning string
-		key, value    []byte
-		headers       []Header
+		text                 string
+		replaced, lacksValue bool
+		key, value           []byte
+		headers              []Header
 	}{
 		{text: fromKcat, value: []byte("\x00\xffä\n"), headers: []Header{{Key: "h", Value: []byte("1")}, {Key: "h"}}},
 		{text: `{"value":"\\ufffd","headers":[{"key":"h","value":"1"}],` + place, value: []byte(`\ufffd`), headers: []Header{{Key: "h", Value: []byte("1")}}},
-		{text: `{"key":"a",` + place, key: []byte("a"), warning: "tombstones"},
-		{text: "{\"value\":\"\ufffd\"," + place, value: []byte("\ufffd"), warning: "U+FFFD"},
-		{text: "{\"payload\":\"\ufffd\"," + strings.Replace(place, "timestamp", "ts", 1), value: []byte("\ufffd"), warning: "U+FFFD"},
+		{text: `{"key":"a",` + place, key: []byte("a"), lacksValue: true},
+		{text: "{\"value\":\"\ufffd\"," + place, value: []byte("\ufffd"), replaced: true},
+		{text: "{\"payload\":\"\ufffd\"," + strings.Replace(place, "timestamp", "ts", 1), value: []byte("\ufffd"), replaced: true},
 	} {
-		r, warning := NewReader(strings.NewReader(c.text), 1<<20), ""
-		r.Warn = func(text string) { warning = text }
 		want := Record{Topic: "t", Partition: 1, Offset: 2, Time: time.UnixMilli(1500), Key: Data{Bytes: c.key}, Value: Data{Bytes: c.value}, Headers: c.headers}
-		if got, err := r.Next(); err != nil || !reflect.DeepEqual(got, want) || !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
-			t.Errorf("%s: got %+v, %q, %v", c.text, got, warning, err)
+		want.MayBeReplaced, want.LacksValue = c.replaced, c.lacksValue
+		if got, err := NewReader(strings.NewReader(c.text), 1<<20).Next(); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", c.text, got, err)
 		}
 	}
 }
@@ -83,27 +85,31 @@ func TestErrorsNameLineAndField(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"vlaue":1}`: "line 3: vlaue: unknown field",
 		`{"key":"a"}`: "line 3: value: the field is missing",
-		"{\n\"value\":1,\n\"time\":\"2026-01-31\"}": "line 5: time: expected a time with its zone",
-		`{"partition":1.5}`:                         "line 3: partition: expected a whole number",
-		`{"valueBase64":"?"}`:                       "line 3: valueBase64: illegal base64",
-		`{"value":"a","valueBase64":"YQ=="}`:        "line 3: value and valueBase64 are both set",
-		`{"headers":[{"key":"a"},{"value":"b"}]}`:   "line 3: headers[1]: the header has no key",
-		`{"value":1,"value":2}`:                     "line 3: value: invalid JSON: duplicate",
-		"{\"value\":\"K\xf6ln\"}":                   "line 3: value: invalid JSON: invalid UTF-8",
-		`{"value":"a`:                               "line 3: value: the input ends in the middle",
-		`[`:                                         "line 3: the input ends in the middle",
-		`{"value":"\ud800"}`:                        "line 3: value: invalid JSON",
-		`{"value":1,"payload":2}`:                   "line 3: payload: the record has both",
-		`{"time":1,"ts":2}`:                         "line 3: ts: the record has more than one",
-		`{"broker":1,"headers":["a"]}`:              "line 3: headers[0]: the header has no value",
-		`{"key":"a","timestamp":1}`:                 "line 3: value: the field is missing",
-		`{"value":"\ufffd","timestamp":1}`:          "line 3: rpk has replaced binary data",
-		`{"value_size":5,"timestamp":1}`:            "line 3: value_size: unknown field",
-		`"text"`:                                    "line 3: expected a record",
-		`hello`:                                     "line 3: invalid JSON",
-		`{"transaction":"abort"}`:                   "line 3: transaction: expected",
-		`{"incomplete":true}`:                       "line 3: incomplete: the console's download ends here",
-		`{"value":"` + strings.Repeat("x", 1<<20):   "line 3: value: the JSON of the record is too long",
+		"{\n\"value\":1,\n\"time\":\"2026-01-31\"}":   "line 5: time: expected a time with its zone",
+		`{"partition":1.5}`:                           "line 3: partition: expected a whole number",
+		`{"valueBase64":"?"}`:                         "line 3: valueBase64: illegal base64",
+		`{"value":"a","valueBase64":"YQ=="}`:          "line 3: value and valueBase64 are both set",
+		`{"headers":[{"key":"a"},{"value":"b"}]}`:     "line 3: headers[1]: the header has no key",
+		`{"value":{"$base64":"YQ"},"valueBase64":""}`: "line 3: value and valueBase64 differ",
+		`{"value":{"$base64":"YQ","a":"b"}}`:          "line 3: value: binary data is an object",
+		`{"value":{"$base64":null}}`:                  "line 3: value: binary data is an object",
+		`{"value":1,"key":{"$base64":"?"}}`:           "line 3: key: illegal base64",
+		`{"value":1,"value":2}`:                       "line 3: value: invalid JSON: duplicate",
+		"{\"value\":\"K\xf6ln\"}":                     "line 3: value: invalid JSON: invalid UTF-8",
+		`{"value":"a`:                                 "line 3: value: the input ends in the middle",
+		`[`:                                           "line 3: the input ends in the middle",
+		`{"value":"\ud800"}`:                          "line 3: value: invalid JSON",
+		`{"value":1,"payload":2}`:                     "line 3: payload: the record has both",
+		`{"time":1,"ts":2}`:                           "line 3: ts: the record has more than one",
+		`{"broker":1,"headers":["a"]}`:                "line 3: headers[0]: the header has no value",
+		`{"key":"a","timestamp":1}`:                   "line 3: value: the field is missing",
+		`{"value":"\ufffd","timestamp":1}`:            "line 3: rpk has replaced binary data",
+		`{"value_size":5,"timestamp":1}`:              "line 3: value_size: unknown field",
+		`"text"`:                                      "line 3: expected a record",
+		`hello`:                                       "line 3: invalid JSON",
+		`{"transaction":"abort"}`:                     "line 3: transaction: expected",
+		`{"incomplete":true}`:                         "line 3: incomplete: the console's download ends here",
+		`{"value":"` + strings.Repeat("x", 1<<20):     "line 3: value: the JSON of the record is too long",
 	} {
 		got, err := readAll(strings.NewReader("{\"value\":null}\r\n\n" + text))
 		if len(got) != 1 || err == nil || !strings.HasPrefix(err.Error(), want) {
@@ -123,9 +129,59 @@ func TestOriginalBytesNeverReplaceAnEdit(t *testing.T) {
 	}
 }
 
+func TestBinaryDataSurvivesAFilter(t *testing.T) {
+	binary := []byte{0xff}
+	want := Record{Partition: -1, Offset: -1, Key: Data{Bytes: binary}, Value: Data{Bytes: binary}, Headers: []Header{{Key: "h", Value: binary}}}
+	var kept struct {
+		Key     any `json:"key"`
+		Value   any `json:"value"`
+		Headers []struct {
+			Key   any `json:"key"`
+			Value any `json:"value"`
+		} `json:"headers"`
+	}
+	if err := json.Unmarshal(Append(nil, &want), &kept); err != nil {
+		t.Fatal(err)
+	}
+	filtered, _ := json.Marshal(kept)
+	if got, err := readAll(bytes.NewReader(filtered)); err != nil || !reflect.DeepEqual(got, []Record{want}) {
+		t.Errorf("%s: got %+v, %v", filtered, got, err)
+	}
+}
+
+func TestRoundedNumbersAreRejected(t *testing.T) {
+	for _, c := range []struct{ exported, read, want string }{
+		{`[1234567890123456789,1]`, `[1234567890123456789,1.0]`, "unchanged"},
+		{`[1000000000000000000,0.30000000000000004]`, `[1e+18,0.30000000000000004]`, "unchanged"},
+		{`[1234567890123456789,1]`, `[1234567890123456789,2]`, "edited"},
+		{`[1234567890123456789,1]`, `[1234567890123456788,1]`, "edited"},
+		{`[1234567890123456789,1]`, `[1]`, "edited"},
+		{`[9007199254740992]`, `[9007199254740993]`, "edited"},
+		{`[1234567890123456789,1234567890123456800]`, `[1234567890123456800]`, "edited"},
+		{`[1234567890123456789,1]`, `[1234567890123456800,1]`, "rounded"},
+		{`[1234567890123456789,1]`, `[1234567890123456768,2]`, "rounded"},
+		{`[-1234567890123456789,1]`, `[-1.2345678901234568e+18,2]`, "rounded"},
+		{`[9007199254740992,9007199254740993]`, `[9007199254740992,9007199254740992]`, "rounded"},
+		{`[0.12345678901234567891]`, `[0.12345678901234568]`, "rounded"},
+	} {
+		line := string(Append(nil, &Record{Value: Data{Bytes: []byte("raw"), Decoded: []byte(c.exported), Schema: "1"}}))
+		records, err := readAll(strings.NewReader(strings.Replace(line, c.exported, c.read, 1)))
+		got := "edited"
+		if err != nil {
+			got = err.Error()
+		} else if records[0].Value.Bytes != nil {
+			got = "unchanged"
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s as %s: %s, want %s", c.exported, c.read, got, c.want)
+		}
+	}
+}
+
 // FuzzReader wants a line in every error, and that what was read survives another round trip.
 func FuzzReader(f *testing.F) {
 	f.Add(fromKcat)
+	f.Add(`{"key":{"$base64":"/w=="},"value":[1e18,1234567890123456789],"valueSchema":"1","valueChecksum":"0 1e18 9007199254740993"}`)
 	f.Add(`[{"key":"a","value":{"n":1},"headers":{"h":null},"time":5,"transaction":"aborted"}]`)
 	f.Add(`{"valueBase64":"/w==","headers":[{"keyBase64":"/w==","value":""}],"partition":1,"time":"2026-01-31T13:45:00+01:00"}`)
 	f.Add(string(Append(nil, &Record{Value: Data{Bytes: []byte{}, Decoded: []byte(`"a"`), Schema: "1", Type: "A"}})))

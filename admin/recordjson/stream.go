@@ -16,9 +16,6 @@ var ErrTooLong = errors.New("the JSON of the record is too long")
 // Reader reads JSON in UTF-8 and holds one record at a time. The records may follow each other with any white space, or be
 // the elements of arrays. An error names its line, and ends the use of the Reader.
 type Reader struct {
-	// Warn is told each time that the export of another program may have lost data.
-	Warn func(text string)
-
 	in      *lineCounter
 	decoder *jsontext.Decoder
 	line    int
@@ -32,7 +29,7 @@ type Reader struct {
 // NewReader reads records whose JSON has at most limit bytes.
 func NewReader(in io.Reader, limit int) *Reader {
 	counter := &lineCounter{in: in, limit: limit, line: 1}
-	return &Reader{Warn: func(string) {}, in: counter, decoder: jsontext.NewDecoder(counter, jsontext.AllowInvalidUTF8(true))}
+	return &Reader{in: counter, decoder: jsontext.NewDecoder(counter, jsontext.AllowInvalidUTF8(true))}
 }
 
 // Line is the line on which the latest record begins.

@@ -12,6 +12,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
+// binaryPrefix begins the object that stands for binary data.
+const binaryPrefix = `{"$base64":`
+
 // Append appends a record as one line.
 func Append(b []byte, r *Record) []byte {
 	b = appendString(append(b, `{"topic":`...), []byte(r.Topic))
@@ -45,7 +48,6 @@ func appendHeaders(b []byte, headers []Header) []byte {
 }
 
 func appendData(b []byte, name string, d Data) []byte {
-	start := len(b)
 	b = appendName(b, name, "")
 	switch {
 	case d.Bytes == nil:
@@ -57,12 +59,10 @@ func appendData(b []byte, name string, d Data) []byte {
 			b = appendString(appendName(b, name, "Type"), []byte(d.Type))
 		}
 		b = appendString(appendName(b, name, "Checksum"), []byte(checksum(d.Decoded)))
-	case d.Binary:
-		b = b[:start]
-	case utf8.Valid(d.Bytes):
+	case !d.Binary && utf8.Valid(d.Bytes):
 		return appendString(b, d.Bytes)
-	default:
-		b = append(b, "null"...)
+	default: // A filter that keeps only this field keeps the data.
+		b = append(base64.StdEncoding.AppendEncode(append(b, binaryPrefix+`"`...), d.Bytes), `"}`...)
 	}
 	return appendBase64(b, name, d.Bytes)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -109,6 +110,31 @@ func (p *Producer) readSettings(ctx context.Context) {
 func (p *Producer) Retention(ctx context.Context) time.Duration {
 	p.sized.Do(func() { p.readSettings(ctx) })
 	return p.retention
+}
+
+// Partitions counts the topic's partitions. It creates the topic where the first record would, and waits for it until ctx ends.
+func (p *Producer) Partitions(ctx context.Context) (int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}, true
+	for {
+		resp, err := req.RequestWith(ctx, p.alone)
+		if err != nil {
+			return 0, err
+		}
+		err = kerr.UnknownTopicOrPartition
+		for _, t := range resp.Topics {
+			if len(t.Partitions) > 0 {
+				return int32(len(t.Partitions)), nil
+			}
+			err = cmp.Or(kerr.ErrorForCode(t.ErrorCode), err)
+		}
+		if !kerr.IsRetriable(err) {
+			return 0, err
+		}
+		if Pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+			return 0, err
+		}
+	}
 }
 
 // sizeOf is at least what a record takes in a batch that has no other.

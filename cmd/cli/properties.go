@@ -54,7 +54,7 @@ func (p Properties) Number(key string, otherwise int64) (int64, error) {
 // effectiveKeys are the properties that the commands read, beside those under effectivePrefixes.
 var (
 	effectiveKeys = strings.Fields(`bootstrap.servers metadata.broker.list client.id client.rack security.protocol
-		acks batch.size compression.type delivery.timeout.ms enable.idempotence linger.ms max.request.size partitioner.class
+		acks batch.size compression.type delivery.timeout.ms enable.idempotence linger.ms max.request.size partitioner partitioner.class
 		auto.commit.interval.ms auto.offset.reset enable.auto.commit fetch.max.bytes fetch.max.wait.ms fetch.min.bytes
 		group.id group.instance.id group.protocol group.remote.assignor heartbeat.interval.ms isolation.level
 		max.partition.fetch.bytes partition.assignment.strategy session.timeout.ms

@@ -49,8 +49,13 @@ func (p Properties) ProducerOptions() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	if strings.HasSuffix(p["partitioner.class"], "RoundRobinPartitioner") {
+	switch partitioner, err := p.Partitioner(); {
+	case err != nil:
+		return nil, err
+	case p.usesRoundRobin():
 		opts = append(opts, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	case p["partitioner"] != "": // the client's default also avoids slow brokers
+		opts = append(opts, kgo.RecordPartitioner(partitioner))
 	}
 	return append(opts,
 		kgo.AllowAutoTopicCreation(),

@@ -75,7 +75,7 @@ func TestPayloadOfWhatPeopleType(t *testing.T) {
 		{`[{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4}]`, `{"F":"09"}`, `the decimal "09" is ambiguous: ` + decimalAdvice},
 		{`["null",` + amountType + `]`, `{"bytes":"9.00"}`, "02040384"},
 		{`["null",` + amountType + `]`, `{"bytes":9}`, "02040384"},
-		{`["null",` + amountType + `]`, `"09"`, "02040384"},
+		{`["null",` + amountType + `]`, `"9.0"`, "02040384"},
 		{`["int","long"]`, `{"long":1}`, "0202"},
 		{chainType, `{"id":1,"next":{"n.Link":{"id":2}}}`, "02020400"},
 		{chainType, `{"id":1,"next":{"id":2147483648}}`, "$.next.id: a whole number of 32 bits is expected"},
@@ -90,10 +90,10 @@ func TestPayloadOfWhatPeopleType(t *testing.T) {
 	}
 }
 
-func TestOnlyAQuotedDecimalWithoutAPointGetsAWarning(t *testing.T) {
-	for text, want := range map[string]bool{`"09"`: true, `"9.0"`: false, `9`: false, `"nine"`: false} {
-		if _, warning, err := parse(t, `[`+amountType+`,"string"]`).PayloadWithWarning([]byte(text)); err != nil || (warning != "") != want {
-			t.Errorf("%s: %q, %v", text, warning, err)
+func TestAQuotedDecimalWithoutAPointIsRejected(t *testing.T) {
+	for text, rejected := range map[string]bool{`"09"`: true, `"9.0"`: false, `9`: false, `"nine"`: false, `{"string":"09"}`: false} {
+		if _, err := parse(t, `[`+amountType+`,"string"]`).Payload([]byte(text), ""); (err != nil) != rejected {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

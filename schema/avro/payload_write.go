@@ -33,28 +33,22 @@ var errCostly = errors.New("the record is too large, or too many of its unions d
 // Payload writes JSON in Avro's binary form. It takes what JSON shows, and Avro's own JSON with the
 // names of branches. A missing field gets its default.
 func (s *Schema) Payload(text []byte, _ string) ([]byte, error) {
-	payload, _, err := s.PayloadWithWarning(text)
-	return payload, err
-}
-
-// PayloadWithWarning is Payload, and also warns of JSON that may mean something else than was written.
-func (s *Schema) PayloadWithWarning(text []byte) (payload []byte, warning string, _ error) {
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return nil, "", fmt.Errorf("this is not JSON: %w", err)
+		return nil, fmt.Errorf("this is not JSON: %w", err)
 	}
 	v, err := parseJSON(string(text))
 	if err != nil {
-		return nil, "", errDeepPayload
+		return nil, errDeepPayload
 	}
 	w := &payloadWriter{}
 	if err := w.value(s.layout(), v); err != nil {
-		return nil, "", cmp.Or(w.limit, err)
+		return nil, cmp.Or(w.limit, err)
 	}
 	if s.layout().kind == "bytes" { // Deserializers would take the length for data: see JSON.
 		_, lengthSize := binary.Varint(w.out)
-		return w.out[lengthSize:], w.warning, nil
+		return w.out[lengthSize:], nil
 	}
-	return w.out, w.warning, nil
+	return w.out, nil
 }
 
 type payloadWriter struct {
@@ -63,9 +57,8 @@ type payloadWriter struct {
 	// inDefault is set inside a default, where bytes are always in Avro's own form.
 	inDefault bool
 	// exact rejects other spellings, such as 12.0 for a long, while a union looks for a branch that takes the value as it is.
-	exact   bool
-	warning string
-	// limit is the bound that was passed. No other branch is tried after that.
+	exact bool
+	// limit is the bound that was passed, or an ambiguity. No other branch is tried after that.
 	limit error
 }
 
@@ -187,8 +180,14 @@ func withoutFraction(text string) string {
 	return whole.String()
 }
 
-// mayBeBytes says that a quoted decimal may be in Avro's own JSON encoding, in which "09" are the bytes of the number 12345.
-func mayBeBytes(quoted string) bool { return !strings.Contains(quoted, ".") }
+// quotedDecimal rejects text that may be in Avro's own JSON encoding, in which "09" are the bytes of the number 12345.
+func (w *payloadWriter) quotedDecimal(l *layout, text string) error {
+	if _, isNumber := decimal.Parse(text); isNumber && !strings.Contains(text, ".") {
+		w.limit = fmt.Errorf("the decimal %.40q is ambiguous: %s", text, decimalAdvice)
+		return w.limit
+	}
+	return w.decimal(l, text)
+}
 
 const decimalAdvice = "in Avro's JSON encoding it stands for bytes, and so for another amount; write decimals without quotes, or with a point"
 
@@ -262,10 +261,7 @@ func (w *payloadWriter) textAsBytes(l *layout, text string) error {
 	switch {
 	case w.inDefault:
 	case l.isDecimal(): // Taken as bytes, "12.50" would be a very different amount.
-		if mayBeBytes(text) {
-			w.warning = "a quoted decimal without a point is taken as a number, but " + decimalAdvice
-		}
-		return w.decimal(l, text)
+		return w.quotedDecimal(l, text)
 	case l.isUUID():
 		b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
 		if err != nil {
@@ -350,13 +346,13 @@ func (w *payloadWriter) union(l *layout, v *jsontree.Value) error {
 
 // branch writes the branch that the value names, or else the first one that it fits. If it fails, it has written nothing.
 func (w *payloadWriter) branch(l *layout, v *jsontree.Value) error {
-	start, warning := len(w.out), w.warning
+	start := len(w.out)
 	var first error
 	fits := func(branch int, v *jsontree.Value) bool {
 		w.long(branch)
 		err := w.value(l.branches[branch], v)
 		if err != nil {
-			w.out, w.warning = w.out[:start], warning
+			w.out = w.out[:start]
 		}
 		if l.branches[branch].kind != "null" { // "null is expected" helps nobody
 			first = cmp.Or(first, err)
@@ -365,7 +361,7 @@ func (w *payloadWriter) branch(l *layout, v *jsontree.Value) error {
 	}
 	if len(v.Members) == 1 && !w.inDefault {
 		named := slices.IndexFunc(l.branches, func(b *layout) bool { return b.name == v.Members[0].Name })
-		if text, quoted := v.Members[0].Value.Scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && mayBeBytes(text) {
+		if text, quoted := v.Members[0].Value.Scalar.(string); named >= 0 && quoted && l.branches[named].isDecimal() && !strings.Contains(text, ".") {
 			return fmt.Errorf("the decimal %.40q is ambiguous: %s", text, decimalAdvice)
 		}
 		if named >= 0 && fits(named, v.Members[0].Value) {

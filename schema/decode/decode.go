@@ -103,6 +103,14 @@ func JSON(data, header []byte, find func(ID) registry.Schema) (text []byte, id I
 	return text, id, true, err
 }
 
+// ReversibleJSON returns JSON that the schema encodes as the same data again. It names the branches of Avro's unions.
+func ReversibleJSON(schema registry.Schema, payload []byte) ([]byte, error) {
+	if s, ok := schema.(interface{ UnambiguousJSON([]byte) ([]byte, error) }); ok {
+		return s.UnambiguousJSON(payload)
+	}
+	return schema.(registry.Decoder).JSON(payload)
+}
+
 // TypeName names the type that a payload holds. It is empty unless the schema can have several types of records, whose JSON
 // may look alike.
 func TypeName(schema registry.Schema, payload []byte) string {

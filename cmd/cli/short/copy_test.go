@@ -157,7 +157,7 @@ func TestCopyTellsSchemaIDsFromOtherData(t *testing.T) {
 		want += r.key + "\t" + r.copied + "\n"
 	}
 	runRecordSteps(t, target, []recordStep{
-		{line: "produce t -i json --copy-schemas-from " + source.SchemaRegistryURL(), in: in, says: "version 1 of shop.Deleted"},
+		{line: "produce t -i json --allow plain-values --copy-schemas-from " + source.SchemaRegistryURL(), in: in, says: "version 1 of shop.Deleted"},
 		{line: "consume t -k", out: want},
 		{line: "consume t -d -n 1", out: `{"id":7}` + "\n"},
 	}...)
@@ -179,10 +179,10 @@ func TestCopyWarnsOfEachDoubt(t *testing.T) {
 		{topic: "other-longs", key: id + "abc", want: id + "abc\t"},
 		{topic: "timestamps", key: window, want: window + "\t"},
 		{topic: "uuids", key: "\x00the UUID's rest", want: "\x00the UUID's rest\t"},
-		{topic: "counts", value: "\x00\x00\x00" + id, want: "\t\x00\x00\x00" + id},
-		{topic: "unknown-id", value: window, want: "\t" + window, warning: "does not have"},
+		{topic: "counts", flags: "--allow plain-values", value: "\x00\x00\x00" + id, want: "\t\x00\x00\x00" + id},
+		{topic: "unknown-id", flags: "--allow plain-values", value: window, want: "\t" + window, warning: "does not have"},
 		{topic: "wrong-source", value: id + "other", want: "\t" + newID + "other", warning: "do not fit schema 1"},
-		{topic: "filtered", value: `{"id":7}`, want: "\t" + `{"id":7}`, warning: "no schema id"},
+		{topic: "filtered", flags: "--allow plain-values", value: `{"id":7}`, want: "\t" + `{"id":7}`},
 	} {
 		encode := base64.StdEncoding.EncodeToString
 		in := fmt.Sprintf(`{"keyBase64":%q,"valueBase64":%q}`, encode([]byte(c.key)), encode([]byte(c.value)))
@@ -196,7 +196,8 @@ func TestCopyWarnsOfEachDoubt(t *testing.T) {
 	must(t, source.Addr(), id+threeBytes+"|a", "produce t -k |")
 	export := withRegistry(t, source, "", "consume t -d -o json")
 	runRecordSteps(t, target, []recordStep{
-		{line: "produce t -i json --value-subject other", in: export, says: "warning: some keys keep"},
+		{line: "produce t -i json --value-subject other", in: export, err: "add --raw-keys"},
+		{line: "produce t -i json --value-subject other --raw-keys", in: export},
 		{line: "consume t -k", out: id + threeBytes + "\t" + id + "\x02a\n"},
 		{line: "produce customers -i json -e --value-subject other --raw-keys", in: export},
 		{line: "consume customers -k --from 1", out: id + threeBytes + "\t" + id + "\x02a\n"},
@@ -227,7 +228,7 @@ func TestCopyJudgesAKeyByTheEarlierKeys(t *testing.T) {
 		runRecordSteps(t, target, []recordStep{
 			{line: "produce -i json --copy-schemas-from " + source.SchemaRegistryURL() + " " + topic, in: export, says: "copied unchanged"},
 			{line: "consume -k " + topic, out: unfit + "\t\n" + fitting + "\t\n"},
-			{line: "produce -i json --value-subject other " + topic, in: export, says: "warning: some keys keep"},
+			{line: "produce -i json --value-subject other " + topic, in: export, err: "add --raw-keys"},
 		}...)
 	}
 }

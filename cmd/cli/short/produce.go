@@ -1,6 +1,7 @@
 package short
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,8 +20,8 @@ import (
 )
 
 func newProduce(f *flags) *cobra.Command {
-	p := &producer{flags: f, warned: map[string]bool{}}
-	var compression string
+	p := &producer{flags: f, order: orderCheck{}}
+	var compression, partitioner string
 	var headers []string
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [VALUE...]",
@@ -33,7 +34,7 @@ func newProduce(f *flags) *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.topic = args[0]
-			if err := cmp.Or(p.checkFlags(), p.parseHeaders(headers)); err != nil {
+			if err := cmp.Or(p.checkFlags(), p.allowed.check(), p.parseHeaders(headers)); err != nil {
 				return err
 			}
 			props, err := f.properties()
@@ -41,6 +42,10 @@ func newProduce(f *flags) *cobra.Command {
 				return err
 			}
 			props["compression.type"] = cmp.Or(compression, props["compression.type"])
+			props["partitioner"] = cmp.Or(partitioner, props["partitioner"])
+			if p.partitioner, err = props.Partitioner(); err != nil {
+				return err
+			}
 			if p.readsRecords() { // an import gains more from full batches than from a low latency
 				props["linger.ms"] = cmp.Or(props["linger.ms"], "50")
 			}
@@ -56,10 +61,13 @@ func newProduce(f *flags) *cobra.Command {
 	cmd.Flags().StringVarP(&p.separator, "key", "k", "", "what stands between key and value; without it there is no key")
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "a header of all records, as key=value; may be repeated")
 	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1, "the partition; -1 lets the key decide")
+	cmd.Flags().StringVar(&partitioner, "partitioner", "", "how a key decides its partition: "+cli.Partitioners)
 	cmd.Flags().StringVarP(&compression, "compression", "z", "", "gzip, snappy, lz4 or zstd")
 	cmd.Flags().StringVarP(&p.format, "input", "i", "lines", "lines for values, or json for whole records as consume -o json prints them")
 	cmd.Flags().BoolVar(&p.keepPartitions, "keep-partitions", false, "with --input json, write each record to the partition that it names")
 	cmd.Flags().BoolVar(&p.includeAborted, "include-aborted", false, "with --input json, also write records that were aborted, or may have been")
+	cmd.Flags().StringSliceVar((*[]string)(&p.allowed), "allow", nil, "write records that the command would reject: "+strings.Join(doubts, ", "))
+	cmd.Flags().Lookup("allow").DefValue = "" // the help would show []
 	cmd.Flags().BoolVar(&p.dryRun, "dry-run", false, "read and encode the input, but write nothing")
 	p.schemas = addSchemaFlags(f, cmd)
 	p.schemas.addEncodingFlags(cmd)
@@ -75,11 +83,12 @@ type producer struct {
 	headers                                []recordjson.Header
 	schemas                                *schemaFlags
 	serializer                             *serializer
+	partitioner                            cli.Partitioner
+	allowed                                allowed
 
-	warned map[string]bool
-	order  orderCheck
-	// warnedOfAge says that a record was too old.
-	warnedOfAge bool
+	order orderCheck
+	// partitions is how many the topic has, or 0 until that matters.
+	partitions int32
 	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
 	aborted atomic.Int64
 }
@@ -152,13 +161,6 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	return to.summarize(p.session.Err, err)
 }
 
-func (p *producer) warnOnce(text string) {
-	if !p.warned[text] {
-		p.warned[text] = true
-		fmt.Fprintln(p.session.Err, "warning:", text)
-	}
-}
-
 func (p *producer) prompt() {
 	fmt.Fprintf(p.session.Err, "Each line becomes a record of %s. Ctrl-D ends.\n", p.topic)
 	if encoder := p.serializer.encoders[schemas.Value]; encoder != nil {
@@ -184,20 +186,26 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
-			from := origin{in.Line(), -1}
-			if p.readsRecords() {
-				from.partition = r.Partition
-			}
-			if err = p.prepare(ctx, &r); err == nil {
-				p.warnIfExpired(ctx, to, r.Time, in.Line())
-				err = to.send(ctx, toKafka(&r), from)
-			}
-			if err != nil {
+			if err := p.send(ctx, to, &r, in.Line()); err != nil {
 				return atLine(in.Line(), err)
 			}
 		}
 	}
 	return ctx.Err()
+}
+
+func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, line int) error {
+	named, key := r.Partition, r.Key.Bytes
+	if err := p.prepare(ctx, r); err != nil {
+		return err
+	}
+	if hasNewID := key != nil && !bytes.Equal(key, r.Key.Bytes); hasNewID || !p.readsRecords() {
+		named = -1 // no partition has this key yet, or the input names none
+	}
+	if err := cmp.Or(p.checkAge(ctx, to, r.Time), p.checkPartition(ctx, to, r, named)); err != nil {
+		return err
+	}
+	return to.send(ctx, toKafka(r), origin{line, named})
 }
 
 // The client counts time in nanoseconds, which limits the years of timestamps.
@@ -212,8 +220,10 @@ func (p *producer) prepare(ctx context.Context, r *recordjson.Record) error {
 		return errors.New("partition: the field is missing, and --keep-partitions needs it")
 	case !r.Time.IsZero() && (year < firstYear || year > lastYear):
 		return fmt.Errorf("time: the year %d is not between %d and %d; a number counts milliseconds", year, firstYear, lastYear)
-	case p.readsRecords() && p.order.firstDescent(r):
-		fmt.Fprintln(p.session.Err, "warning: the input has newer records before older ones, and they are written in that order; in the console, download the oldest first")
+	case p.readsRecords():
+		if err := p.checkExport(r); err != nil {
+			return err
+		}
 	}
 	if !p.keepPartitions {
 		r.Partition = p.partition

@@ -26,8 +26,6 @@ type delivery struct {
 	echo io.Writer
 	// namesLines adds the line of the input to a broker's error.
 	namesLines bool
-	// hashesKeys says that the keys decide the partitions.
-	hashesKeys bool
 	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
 	partitions int32
 	progress   recordProgress
@@ -38,10 +36,7 @@ type delivery struct {
 	namesCause bool
 	// unconfirmed counts the records that failed without a refusal.
 	unconfirmed int64
-	// tombstones are reported because a filter that drops valueBase64 turns binary values into null.
-	tombstones int64
-	// moved counts the records whose key has led to another partition than they came from.
-	moved int64
+	tombstones  int64
 }
 
 // origin is where a record comes from. The partition is -1 if the input names none.
@@ -52,7 +47,6 @@ type origin struct {
 
 // open connects. With manual, records go to the partitions that they name.
 func (d *delivery) open(ctx context.Context, f *flags, props cli.Properties, manual bool) (err error) {
-	d.hashesKeys = !manual
 	var client *kgo.Client
 	d.producer, err = cli.NewProducer(props, d.topic, func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
 		if manual {
@@ -88,9 +82,6 @@ func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 	defer d.mu.Unlock()
 	if err == nil && r.Value == nil {
 		d.tombstones++
-	}
-	if err == nil && d.hashesKeys && r.Key != nil && from.partition >= 0 && r.Partition != from.partition {
-		d.moved++
 	}
 	if err != nil {
 		tooLarge := errors.Is(err, kerr.MessageTooLarge)
@@ -152,10 +143,6 @@ func (d *delivery) summarize(out io.Writer, err error) error {
 			summary += fmt.Sprintf(", including %d with a null value (tombstones)", d.tombstones)
 		}
 		fmt.Fprintln(out, summary)
-	}
-	if d.moved > 0 {
-		fmt.Fprintf(out, "warning: %s with a key went to another partition than the input names; --keep-partitions keeps the partitions, "+
-			"which a tombstone needs to delete its key\n", text.Count(d.moved, "record"))
 	}
 	if d.unconfirmed > 0 {
 		fmt.Fprintf(out, "%d more got no acknowledgment, and may have been written\n", d.unconfirmed)

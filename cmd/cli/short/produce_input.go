@@ -33,9 +33,7 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	}
 	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():
-		records := recordjson.NewReader(in, jsonExpansion*limit)
-		records.Warn = p.warnOnce
-		return records
+		return recordjson.NewReader(in, jsonExpansion*limit)
 	case encoder != nil && p.separator == "":
 		return valueInput{recordjson.NewReader(in, jsonExpansion*limit), encoder.TakesArrays()}
 	case len(arguments) > 0:
@@ -120,24 +118,4 @@ func splitKey(text []byte, separator string) (r recordjson.Record, _ error) {
 		}
 	}
 	return r, nil
-}
-
-// orderCheck notices input that runs backwards, as the console's downloads do by default.
-type orderCheck struct {
-	latest map[cli.TopicPartition]int64
-	found  bool
-}
-
-// firstDescent is true once, for a record whose offset is lower than that of an earlier record of its partition.
-func (o *orderCheck) firstDescent(r *recordjson.Record) bool {
-	const maxPartitions = 10_000
-	if o.found || r.Offset < 0 {
-		return false
-	}
-	if o.latest == nil || len(o.latest) > maxPartitions {
-		o.latest = map[cli.TopicPartition]int64{}
-	}
-	tp := cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
-	o.found, o.latest[tp] = r.Offset < o.latest[tp], r.Offset
-	return o.found
 }

@@ -20,9 +20,9 @@ type serializer struct {
 	copier   *schemas.Copier
 	encoders map[schemas.Part]*schemas.Encoder
 	// target is nil unless the command uses a registry. topic has the context in which consumers look ids up there.
-	target *schemas.Registry
-	topic  string
-	warn   func(text string)
+	target  *schemas.Registry
+	topic   string
+	allowed allowed
 	// rawKeys says that the keys have no schema.
 	rawKeys bool
 }
@@ -32,7 +32,7 @@ func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error
 	if f.rawKeys && f.key.subject+f.key.version+f.key.message != "" {
 		return nil, errors.New("--raw-keys does not go with a subject, version or message for the keys")
 	}
-	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), warn: p.warnOnce, rawKeys: f.rawKeys}
+	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), allowed: p.allowed, rawKeys: f.rawKeys}
 	openTarget := func() (_ *schemas.Registry, err error) {
 		if s.target == nil {
 			s.target, err = f.registry.open(ctx)
@@ -45,9 +45,6 @@ func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error
 		}
 	}
 	s.encoders, err = f.encoders(ctx, openTarget, p.topic, !f.rawKeys && (p.readsRecords() || p.separator != ""))
-	for _, encoder := range s.encoders {
-		encoder.Warn = s.warn
-	}
 	return s, err
 }
 
@@ -67,7 +64,7 @@ func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.R
 	return schemas.NewCopier(schemas.CopyOptions{
 		Source: source, Target: target, Topic: p.topic,
 		Subjects:    map[schemas.Part]string{schemas.Key: f.key.subject, schemas.Value: f.value.subject},
-		IgnoreRules: f.ignoreRules, DryRun: p.dryRun, Warn: p.warnOnce,
+		IgnoreRules: f.ignoreRules, DryRun: p.dryRun, Warn: func(text string) { fmt.Fprintln(p.session.Err, "warning:", text) },
 		Registered: func(subject string, version, id int) {
 			fmt.Fprintf(p.session.Err, "registered version %d of %s with the id %d\n", version, subject, id)
 		},
@@ -104,8 +101,8 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 	case data.Decoded != nil && data.Bytes == nil:
 		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
 			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
-	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0 && !part.MayBeLong(r):
-		s.warn("some values have no schema id, and are written as they are; if they are decoded records, keep their field valueSchema, or add --encode")
+	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0:
+		return s.allowed.refuse(plainValues, errors.New("there is no schema id; if the value is decoded, keep its field valueSchema, or add --encode"))
 	case s.copier == nil && s.target != nil && mayHaveID:
 		return s.checkID(ctx, r, part)
 	}
@@ -116,16 +113,14 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 func (s *serializer) checkID(ctx context.Context, r *recordjson.Record, part schemas.Part) error {
 	err := s.target.CheckID(ctx, r, part, part.Subject(s.topic))
 	switch {
-	case errors.Is(err, schemas.ErrForeignID) && part.MayBeginWithLong(r):
-		// consume decodes some longs by chance, and nothing in an export tells them from encoded data.
-		s.warn(fmt.Sprintf("some %ss keep a schema id that does not mean the same in the target registry, "+
-			"which is right only if the %[1]ss are binary longs. %s", part, copyHint))
-		return nil
 	case errors.Is(err, schemas.ErrForeignID):
-		return fmt.Errorf("%w\n%s, or register the schema as %s", err, copyHint, part.Subject(s.topic))
+		hint := fmt.Sprintf("%s, or register the schema as %s", copyHint, part.Subject(s.topic))
+		if part == schemas.Key {
+			hint += ". If the keys are binary, such as longs, add --raw-keys"
+		}
+		return s.allowed.refuse(foreignIDs, fmt.Errorf("%w\n%s", err, hint))
 	case schemas.IsForbidden(err):
-		s.warn(fmt.Sprintf("the %ss keep schema ids that you may not read, which is right only if the records come from the same registry", part))
-		return nil
+		return s.allowed.refuse(foreignIDs, fmt.Errorf("%w\nThe id is right only if the record comes from the same registry", err))
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -76,7 +75,7 @@ func TestRoundTripKeepsRecords(t *testing.T) {
 			rt.Fatal(err)
 		}
 		exported := must(t, b.Addr(), "", "consume -o json "+source)
-		if _, says, err := run(t, b.Addr(), exported, "produce --input json --keep-partitions "+target); err != nil || !strings.HasPrefix(secondsWarning.ReplaceAllString(says, ""), fmt.Sprint(len(written), " record")) {
+		if _, says, err := run(t, b.Addr(), exported, "produce --input json --keep-partitions "+target); err != nil || !strings.HasPrefix(says, fmt.Sprint(len(written), " record")) {
 			rt.Fatal(says, err)
 		}
 		var copied []*kgo.Record
@@ -143,7 +142,6 @@ func TestProduceStopsAtBadInput(t *testing.T) {
 	} {
 		runRecordSteps(t, b, recordStep{line: "produce t -i json --keep-partitions", in: good + bad + "\n" + good, says: "1 record written", err: want})
 	}
-	runRecordSteps(t, b, recordStep{line: "produce t -i json", in: good + strings.Replace(good, "5", "4", 1), says: "newer records before older ones"})
 }
 
 func TestLikelyMistakesAreNamed(t *testing.T) {
@@ -180,23 +178,3 @@ func TestAbortedRecordsAreNotReplayedSilently(t *testing.T) {
 		{line: "consume t", out: "yes\nvoid\n"},
 	}...)
 }
-
-func TestKeysThatChangeTheirPartitionAreCounted(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("t", 3)
-	var in string
-	for partition := range 3 {
-		in += fmt.Sprintf(`{"partition":%d,"key":"a","value":null} {"partition":%[1]d,"value":1}`, partition)
-	}
-	const warning = "warning: 2 records with a key went to another partition than the input names; --keep-partitions"
-	for flags, want := range map[string]bool{"": true, "-o json": true, "--keep-partitions": false, "-p 1": false, "--dry-run": false} {
-		_, says, err := run(t, b.Addr(), in, "produce t -i json "+flags)
-		if err != nil || strings.Contains(says, "warning") != want || strings.Contains(says, warning) != want {
-			t.Errorf("%s: %s, %v", flags, says, err)
-		}
-	}
-}
-
-// secondsWarning is what a random timestamp with ten digits causes.
-var secondsWarning = regexp.MustCompile(`^warning: .* not seconds\n`)

@@ -188,12 +188,18 @@ func TestShellCompletesSubjects(t *testing.T) {
 	}
 }
 
-func TestQuotedDecimalsGetOneWarning(t *testing.T) {
+func TestAmbiguousAndRoundedNumbersAreRejected(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)
 	registerSchema(t, b, "t-value", avroRecord("Pay", `{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}`))
-	if _, says, err := run(t, b.Addr(), `{"sum":"09"} {"sum":"12"}`, "produce t -e --registry "+b.SchemaRegistryURL()); err != nil || strings.Count(says, "warning: a quoted decimal") != 1 {
-		t.Error(says, err)
-	}
-	runRecordSteps(t, b, recordStep{line: "consume t -d", out: `{"sum":9.00}` + "\n" + `{"sum":12.00}` + "\n"})
+	registerSchema(t, b, "ids-value", avroRecord("Pay", "id", "sum"))
+	withRegistry(t, b, `{"id":1234567890123456789,"sum":1}`, "produce ids -e")
+	export := withRegistry(t, b, "", "consume ids -d -o json")
+	runRecordSteps(t, b, []recordStep{
+		{line: "produce t -e", in: `{"sum":"9.0"} {"sum":"09"}`, says: "1 record written", err: `the decimal "09" is ambiguous`},
+		{line: "consume t -d", out: `{"sum":9.00}` + "\n"},
+		{line: "produce ids -i json -e", in: strings.Replace(export, `789,"sum":1`, `800,"sum":2`, 1), err: "line 1: value: the number 1234567890123456789 has been rounded"},
+		{line: "produce ids -i json -e", in: strings.Replace(export, `"sum":1`, `"sum":2`, 1)},
+		{line: "consume ids -d --from 1", out: `{"id":1234567890123456789,"sum":2}` + "\n"},
+	}...)
 }

@@ -144,10 +144,10 @@ func TestRecordsThatAreNoText(t *testing.T) {
 	}
 	out, _, err := run(t, b.Addr(), "", "consume raw -o json")
 	var r struct {
-		Value       *string
+		Value       map[string][]byte
 		ValueBase64 []byte
 	}
-	if err != nil || json.Unmarshal([]byte(out), &r) != nil || r.Value != nil || string(r.ValueBase64) != "\xff\x00" {
+	if err != nil || json.Unmarshal([]byte(out), &r) != nil || string(r.Value["$base64"]) != "\xff\x00" || string(r.ValueBase64) != "\xff\x00" {
 		t.Errorf("%v: %s", err, out)
 	}
 	if out, _, err := run(t, b.Addr(), "", "consume raw"); err != nil || out != "\xff\x00\n" {

@@ -105,7 +105,7 @@ func (c *Copier) encodeEdit(ctx context.Context, r *recordjson.Record, part Part
 	if err != nil {
 		return err
 	}
-	encoder := Encoder{Name: "schema " + id.String(), Warn: c.Warn, schema: schema.parsed.(registry.Encoder)}
+	encoder := Encoder{Name: "schema " + id.String(), schema: schema.parsed.(registry.Encoder)}
 	payload, err := encoder.payload(data)
 	if err != nil {
 		return fmt.Errorf("does not fit %s: %w", encoder.Name, err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
-	"github.com/gregor-broker/gregor/schema/avro"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -68,8 +67,5 @@ func (d *Decoder) byRegistry(ctx context.Context, r *recordjson.Record, part Par
 
 // toJSON returns JSON that an Encoder turns into the same data again.
 func toJSON(schema registry.Schema, payload []byte) ([]byte, error) {
-	if s, ok := schema.(*avro.Schema); ok {
-		return s.UnambiguousJSON(payload)
-	}
-	return schema.(registry.Decoder).JSON(payload)
+	return decode.ReversibleJSON(schema, payload)
 }

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
-	"github.com/gregor-broker/gregor/schema/avro"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -22,8 +21,6 @@ type Encoder struct {
 	Name string
 	// HasRules says that a serializer would also check, change or encrypt the data.
 	HasRules bool
-	// Warn is told each time that input may not mean what it is taken for.
-	Warn func(text string)
 
 	schema  registry.Encoder
 	message string
@@ -111,30 +108,18 @@ func (e *Encoder) payload(data *recordjson.Data) ([]byte, error) {
 	if text == nil {
 		text = data.Bytes
 	}
-	if union, ok := e.schema.(registry.Union); ok && data.Type != "" && !namesBranch(text, data.Type) { // as in the console's download
+	if union, ok := e.schema.(registry.Union); ok && data.Type != "" && !namesBranch(text, data.Type) { // as in the console's downloads of 0.8.0
 		named := fmt.Appendf(nil, "{%s:%s}", registry.AppendText(nil, data.Type), text)
-		if payload, err := e.write(named, ""); err == nil && union.BranchOf(payload) == data.Type {
+		if payload, err := e.schema.Payload(named, ""); err == nil && union.BranchOf(payload) == data.Type {
 			return payload, nil
 		}
 	}
-	payload, err := e.write(text, message)
+	payload, err := e.schema.Payload(text, message)
 	if err != nil && data.Decoded == nil { // keys are often strings, which users type without quotes
 		quoted, _ := json.Marshal(string(text))
-		if payload, err := e.write(quoted, message); err == nil {
+		if payload, err := e.schema.Payload(quoted, message); err == nil {
 			return payload, nil
 		}
-	}
-	return payload, err
-}
-
-func (e *Encoder) write(text []byte, message string) ([]byte, error) {
-	s, ok := e.schema.(*avro.Schema)
-	if !ok {
-		return e.schema.Payload(text, message)
-	}
-	payload, warning, err := s.PayloadWithWarning(text)
-	if warning != "" {
-		e.Warn(warning)
 	}
 	return payload, err
 }

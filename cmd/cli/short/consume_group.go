@@ -73,6 +73,17 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 
 // asMember reads as one of a group. It ends, unless it follows, when nothing comes.
 func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string) error {
+	if err := c.prepareMember(props); err != nil {
+		return err
+	}
+	if err := c.exist(ctx, props, topics); err != nil {
+		return err
+	}
+	return c.inGroup(ctx, props, topics, nil)
+}
+
+// prepareMember checks the options against a group, and sets where a new group begins.
+func (c *reading) prepareMember(props cli.Properties) error {
 	if c.only != nil || c.to != "" {
 		return fmt.Errorf("-p and --to do not work in the consumer group %s, which assigns the partitions", props["group.id"])
 	}
@@ -87,15 +98,21 @@ func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []
 	default:
 		return fmt.Errorf("--from %s: a new group begins at start or end; gregor group reset moves one", c.from)
 	}
-	if err := c.exist(ctx, props, topics); err != nil {
-		return err
+	return nil
+}
+
+// inGroup commits what the sink has settled, also after an error. ends may be nil.
+func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []string, ends map[cli.TopicPartition]int64) error {
+	opts := []kgo.Opt{kgo.ConsumeTopics(topics...)}
+	if ends != nil {
+		opts = append(opts, kgo.KeepControlRecords())
 	}
-	r, err := cli.NewReader(props, c.dial(ctx, props), nil, kgo.ConsumeTopics(topics...))
+	r, err := cli.NewReader(props, c.dial(ctx, props), nil, opts...)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	c.joining = r.Joining()
-	err = c.read(ctx, r, nil)
+	err = c.read(ctx, r, ends)
 	return cmp.Or(err, r.Commit(ctx, c.timeout))
 }

@@ -21,13 +21,16 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
-// keySearch selects the records of consume --key. It needs all partitions, because libraries hash keys differently, and added partitions
+// keySearch selects the records of --key. It needs all partitions, because libraries hash keys differently, and added partitions
 // move keys.
 type keySearch struct {
 	// key has the bytes that typed stands for.
 	typed, key string
 	// asJSON is nil unless the key is valid JSON.
 	asJSON any
+	// decode adds the JSON to a record, if the command decodes. record is reused for it.
+	decode func(context.Context, *recordjson.Record) error
+	record recordjson.Record
 	// latest has the last match of each partition. It is nil without --latest.
 	latest map[cli.TopicPartition]*kgo.Record
 	found  bool
@@ -36,7 +39,7 @@ type keySearch struct {
 }
 
 // prepareSearch checks --key and --latest against the other options.
-func (c *consumer) prepareSearch(cmd *cobra.Command, typed, format string, latest bool, group string) error {
+func (c *reading) prepareSearch(cmd *cobra.Command, latest bool, group string, decode func(context.Context, *recordjson.Record) error) error {
 	switch searches := cmd.Flags().Changed("key"); {
 	case !searches && latest:
 		return errors.New("--latest needs --key; --from -1 reads the last offset of each partition, and --from end -f the new records")
@@ -49,11 +52,11 @@ func (c *consumer) prepareSearch(cmd *cobra.Command, typed, format string, lates
 	case latest && (c.follow || c.most >= 0):
 		return errors.New("--latest reads to the end and prints one record, so it does not go with -f or -n")
 	}
-	key, err := keyBytes(typed, format)
+	key, err := keyBytes(c.key, c.keyFormat)
 	if err != nil {
 		return err
 	}
-	c.search = &keySearch{typed: typed, key: string(key), asJSON: jsonValue(key)}
+	c.search = &keySearch{typed: c.key, key: string(key), asJSON: jsonValue(key), decode: decode}
 	if latest {
 		c.search.latest = map[cli.TopicPartition]*kgo.Record{}
 	}
@@ -93,12 +96,12 @@ func jsonValue(text []byte) (value any) {
 	return value
 }
 
-// selects says whether a record is to be printed now. A nil search selects every record.
-func (s *keySearch) selects(ctx context.Context, p *printer, r *kgo.Record) (bool, error) {
+// selects says whether a record is to be passed on now. A nil search selects every record.
+func (s *keySearch) selects(ctx context.Context, r *kgo.Record) (bool, error) {
 	if s == nil {
 		return true, nil
 	}
-	if matches, err := s.matches(ctx, p, r); !matches {
+	if matches, err := s.matches(ctx, r); !matches {
 		return false, err
 	}
 	s.found = true
@@ -108,21 +111,21 @@ func (s *keySearch) selects(ctx context.Context, p *printer, r *kgo.Record) (boo
 	return s.latest == nil, nil
 }
 
-// matches compares the key's bytes, and then the decoded key if the printer decodes.
-func (s *keySearch) matches(ctx context.Context, p *printer, r *kgo.Record) (bool, error) {
+// matches compares the key's bytes, and then the decoded key if there is one.
+func (s *keySearch) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 	if r.Key == nil || string(r.Key) == s.key {
 		return r.Key != nil, nil
 	}
-	p.record = fromKafka(r)
-	p.record.Value = recordjson.Data{}
-	if err := p.decode(ctx, &p.record); err != nil {
+	s.record = fromKafka(r)
+	s.record.Value = recordjson.Data{}
+	if err := s.decode(ctx, &s.record); err != nil {
 		return false, err
 	}
-	if p.record.Key.Decoded == nil {
+	if s.record.Key.Decoded == nil {
 		s.sawBinary = s.sawBinary || bytes.IndexByte(r.Key, 0) >= 0 || !utf8.Valid(r.Key)
 		return false, nil
 	}
-	decoded := jsonValue(p.record.Key.Decoded)
+	decoded := jsonValue(s.record.Key.Decoded)
 	return decoded == s.key || s.asJSON != nil && reflect.DeepEqual(decoded, s.asJSON), nil
 }
 

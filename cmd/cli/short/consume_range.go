@@ -52,7 +52,7 @@ func (p place) warnIfTimestamp(warnings io.Writer, flag string) {
 }
 
 // findOffsets is selection.offsets within the command's timeout.
-func (c *consumer) findOffsets(ctx context.Context, admin *cli.Admin, s selection, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
+func (c *reading) findOffsets(ctx context.Context, admin *cli.Admin, s selection, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
 	if c.awaitsSearch(s.from, s.to) {
 		admin.SetRequestTimeout(c.timeout)
 		admin.SetSearchTimeout(searchTimeout)

@@ -32,6 +32,9 @@ func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error
 	if f.rawKeys && f.key.subject+f.key.version+f.key.message != "" {
 		return nil, errors.New("--raw-keys does not go with a subject, version or message for the keys")
 	}
+	if f.declared != "" && f.copyFrom == "" {
+		return nil, errors.New("--schemas needs --copy-schemas-from")
+	}
 	s := &serializer{topic: schemas.InContextOf(cmp.Or(f.value.subject, f.key.subject), p.topic), allowed: p.allowed, rawKeys: f.rawKeys}
 	openTarget := func() (_ *schemas.Registry, err error) {
 		if s.target == nil {
@@ -53,6 +56,10 @@ func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.R
 	if len(f.protoFiles)+len(f.importPaths) > 0 || f.key.version+f.key.message+f.value.version+f.value.message != "" {
 		return nil, errors.New("--copy-schemas-from keeps each record's own schema, so it does not go with --proto, a version or a message")
 	}
+	declared, err := schemas.ParseDeclared(f.declared)
+	if err != nil {
+		return nil, err
+	}
 	source, err := p.openSourceRegistry(ctx, f.copyFrom)
 	if err != nil {
 		return nil, fmt.Errorf("--copy-schemas-from: %w", err)
@@ -63,11 +70,9 @@ func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.R
 	}
 	return schemas.NewCopier(schemas.CopyOptions{
 		Source: source, Target: target, Topic: p.topic,
-		Subjects:    map[schemas.Part]string{schemas.Key: f.key.subject, schemas.Value: f.value.subject},
-		IgnoreRules: f.ignoreRules, DryRun: p.dryRun, Warn: func(text string) { fmt.Fprintln(p.session.Err, "warning:", text) },
-		Registered: func(subject string, version, id int) {
-			fmt.Fprintf(p.session.Err, "registered version %d of %s with the id %d\n", version, subject, id)
-		},
+		Subjects: map[schemas.Part]string{schemas.Key: f.key.subject, schemas.Value: f.value.subject},
+		Declared: declared, IgnoreRules: f.ignoreRules, DryRun: p.dryRun,
+		Report: func(text string) { fmt.Fprintln(p.session.Err, text) },
 	}), nil
 }
 
@@ -101,7 +106,7 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 	case data.Decoded != nil && data.Bytes == nil:
 		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
 			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
-	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0:
+	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0 && !s.copier.Declared.Excludes(part):
 		return s.allowed.refuse(plainValues, errors.New("there is no schema id; if the value is decoded, keep its field valueSchema, or add --encode"))
 	case s.copier == nil && s.target != nil && mayHaveID:
 		return s.checkID(ctx, r, part)

@@ -73,7 +73,7 @@ type schemaFlags struct {
 	key, value              partFlags
 	encode, ignoreRules     bool
 	rawKeys                 bool
-	copyFrom                string
+	copyFrom, declared      string
 }
 
 // partFlags choose the schema of keys or of values.
@@ -94,10 +94,13 @@ func addSchemaFlags(f *flags, cmd *cobra.Command) *schemaFlags {
 	return s
 }
 
+const declaredHelp = "the parts that have a schema: key, value, both or none; by default those with the subject TOPIC-key or TOPIC-value at the source"
+
 func (s *schemaFlags) addEncodingFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&s.encode, "encode", "e", false, "encode JSON with the schema of the subject TOPIC-value, and of TOPIC-key if that exists")
 	cmd.Flags().StringVar(&s.copyFrom, "copy-schemas-from", "", "with --input json, copy each record's schemas from this named cluster or registry URL, and replace their ids")
 	_ = cmd.RegisterFlagCompletionFunc("copy-schemas-from", nameSource(clusterNames).complete) // the option exists
+	cmd.Flags().StringVar(&s.declared, "schemas", "", "with --copy-schemas-from, "+declaredHelp)
 	cmd.Flags().BoolVar(&s.rawKeys, "raw-keys", false, "the keys have no schema: keep their bytes, even if they begin like a schema id")
 	cmd.Flags().BoolVar(&s.ignoreRules, "ignore-rules", false, "encode although the schema has rules, such as encryption, which this command does not run")
 	for _, p := range s.parts() {

@@ -20,31 +20,59 @@ type CopyOptions struct {
 	Topic string
 	// Subjects has the subjects in the target that the user has chosen.
 	Subjects map[Part]string
+	// Declared overrides the source's subjects.
+	Declared Declared
+	// SameRegistry says that Source and Target are one registry, so that data which is left alone keeps its meaning.
+	SameRegistry bool
 	// IgnoreRules copies schemas with rules too. DryRun only reads from the source, and leaves the ids as they are.
 	IgnoreRules, DryRun bool
-	// Registered is told of each version that is added to the target.
-	Registered func(subject string, version, id int)
-	// Warn is as in an Encoder.
-	Warn func(text string)
+	// Report is told of each version that is added to the target.
+	Report func(text string)
 }
 
 // Copier registers the schemas of records in another registry, and gives the records that registry's ids.
 type Copier struct {
 	CopyOptions
-	ids      map[decode.ID]decode.ID
+	ids map[decode.ID]decode.ID
+	// versions has the copies that are not soft-deleted.
 	versions map[versionCopy]definition
-	// absent has the subjects that the source is known to lack.
-	absent map[string]bool
-	// hasLongs has the parts in which a record had a long that no schema explains.
-	hasLongs map[Part]bool
+	// subjects says which subjects the source has.
+	subjects map[string]bool
 }
 
 // NewCopier sends no request yet.
 func NewCopier(o CopyOptions) *Copier {
-	return &Copier{
-		CopyOptions: o, ids: map[decode.ID]decode.ID{}, versions: map[versionCopy]definition{},
-		absent: map[string]bool{}, hasLongs: map[Part]bool{},
+	return &Copier{CopyOptions: o, ids: map[decode.ID]decode.ID{}, versions: map[versionCopy]definition{}, subjects: map[string]bool{}}
+}
+
+// Declared says of a part whether it has a schema. It lacks the parts about which the user has said nothing.
+type Declared map[Part]bool
+
+// Excludes says that a part is declared to have no schema.
+func (d Declared) Excludes(part Part) bool {
+	has, ok := d[part]
+	return ok && !has
+}
+
+// ParseDeclared reads the value of --schemas.
+func ParseDeclared(text string) (Declared, error) {
+	declared, ok := map[string]Declared{
+		"":      {},
+		"key":   {Key: true, Value: false},
+		"value": {Key: false, Value: true},
+		"both":  {Key: true, Value: true},
+		"none":  {Key: false, Value: false},
+	}[text]
+	if !ok {
+		return nil, fmt.Errorf("--schemas %s: the parts with a schema are key, value, both or none", text)
 	}
+	return declared, nil
+}
+
+// BeginsLikeID says that this part may name a schema. Binary data can look the same.
+func (p Part) BeginsLikeID(r *recordjson.Record) bool {
+	_, _, ok := decode.Split(p.Of(r).Bytes, p.idHeader(r))
+	return ok && p.Of(r).Bytes != nil
 }
 
 // serialized is a key or value that was written with a schema of the source.
@@ -52,16 +80,24 @@ type serialized struct {
 	id      decode.ID
 	schema  *recordSchema
 	payload []byte
-	// json is nil if the payload does not fit the schema. Such a record keeps its schema all the same, as for a dead-letter queue.
-	json []byte
+}
+
+// json is nil if the payload does not fit the schema.
+func (s *serialized) json() []byte {
+	json, _ := toJSON(s.schema.parsed, s.payload)
+	return json
 }
 
 // Copy replaces the schema id in one part of a record. It reports false for a part without a schema, which stays as it is.
 func (c *Copier) Copy(ctx context.Context, r *recordjson.Record, part Part) (bool, error) {
+	if c.Declared.Excludes(part) {
+		return false, nil
+	}
+	wasEdited := part.Of(r).Bytes == nil
 	if err := c.encodeEdit(ctx, r, part); err != nil {
 		return false, err
 	}
-	s, err := c.read(ctx, r, part)
+	s, err := c.read(ctx, r, part, wasEdited)
 	switch {
 	case s == nil:
 		return false, err
@@ -78,7 +114,8 @@ func (c *Copier) Copy(ctx context.Context, r *recordjson.Record, part Part) (boo
 	if err != nil {
 		return false, err
 	}
-	if json, _ := toJSON(inTarget.parsed, s.payload); !recordjson.SameJSON(json, s.json) {
+	isVerbatim := len(inTarget.References) == 0 && inTarget.Schema.Schema == s.schema.Schema.Schema
+	if copied := (serialized{id, inTarget, s.payload}); !isVerbatim && !recordjson.SameJSON(copied.json(), s.json()) {
 		return false, fmt.Errorf("the target registry has stored schema %s in a form that reads the %s differently; turn normalization off for %s", s.id, part, id.Subject)
 	}
 	part.setID(r, id, s.payload)
@@ -121,14 +158,12 @@ func (c *Copier) encodeEdit(ctx context.Context, r *recordjson.Record, part Part
 	return nil
 }
 
-// read returns nil for a part without a schema.
-func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*serialized, error) {
+// read returns nil for a part without a schema. Binary data can begin like any id, so a part has a schema only if the source has the
+// subject for it, or if the user or the record says so.
+func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part, wasEdited bool) (*serialized, error) {
 	data, header := part.Of(r), part.idHeader(r)
-	mayBeLong := part.MayBeginWithLong(r)
-	mayBeBinary := mayBeLong || part == Key && header == nil
 	id, payload, ok := decode.Split(data.Bytes, header)
 	if !ok || data.Bytes == nil {
-		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
 		return nil, nil
 	}
 	id.Subject = c.sourceSubject(r, part)
@@ -136,60 +171,43 @@ func (c *Copier) read(ctx context.Context, r *recordjson.Record, part Part) (*se
 	if err != nil && !IsNotFound(err) {
 		return nil, fmt.Errorf("schema %s: %w", id, err)
 	}
-	s, isOfTopic := &serialized{id: id, schema: schema, payload: payload}, false
-	if schema != nil {
-		s.json, _ = toJSON(schema.parsed, payload)
-		isOfTopic = withoutContext(schema.Subject) == id.Subject || c.Subjects[part] != ""
-	}
-	switch wasDecoded := data.Schema == id.String(); {
-	case wasDecoded && (schema == nil || !decodesTo(schema.parsed, payload, data)):
+	s := &serialized{id: id, schema: schema, payload: payload}
+	if data.Schema != "" && data.Schema == id.String() && (schema == nil || !decodesTo(schema.parsed, payload, data)) {
 		return nil, fmt.Errorf("the export was not decoded with schema %s of the registry at %s; name the registry of the source cluster", id, c.Source.host)
-	case schema == nil:
-		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
-		return nil, c.checkBinary(ctx, id, part, mayBeBinary)
-	case mayBeBinary && !isOfTopic && (s.json == nil || mayBeLong && c.hasLongs[part]):
-		c.hasLongs[part] = c.hasLongs[part] || mayBeLong
-		if isLongKey := part == Key && part.MayBeLong(r) && s.json == nil; !isLongKey {
-			c.Warn(fmt.Sprintf("some %ss begin like a schema id, but are copied unchanged as binary data; if they have a schema, add --%[1]s-subject", part))
-		}
+	}
+	isDeclared := c.Declared[part] || c.Subjects[part] != "" || header != nil || wasEdited
+	if schema != nil && (isDeclared || withoutContext(schema.Subject) == id.Subject) {
+		return s, nil // also if the payload does not fit, as in a dead-letter queue or a windowed key
+	}
+	hasSubject, err := c.hasSubject(ctx, id.Subject)
+	if err != nil {
+		return nil, err
+	}
+	switch fits := schema != nil && s.json() != nil; {
+	case fits && hasSubject:
+		return s, nil
+	case c.SameRegistry, !fits && !hasSubject && !isDeclared:
 		return nil, nil
-	case mayBeLong && !isOfTopic:
-		c.warnOfLong(id, part)
-	case s.json == nil:
-		c.Warn(fmt.Sprintf("some %ss do not fit schema %s, but get its new id; check that %s is the registry of the source cluster", part, id, c.Source.host))
+	case schema == nil:
+		return nil, fmt.Errorf("the registry at %s has no schema %s; name the registry of the source cluster, or leave this record out", c.Source.host, id)
+	case fits:
+		return nil, fmt.Errorf("the data fits schema %s, but may be binary, because the source has no subject %s; %s", id, id.Subject, declareHint)
 	}
-	return s, nil
+	return nil, fmt.Errorf("the data does not fit schema %s of the registry at %s, which may not be the source's; %s", id, c.Source.host, declareHint)
 }
 
-// warnOfLong is for data that gets a new id, although it may be a long. Only the first record with a schema raises that doubt.
-func (c *Copier) warnOfLong(id decode.ID, part Part) {
-	if _, isCopied := c.ids[id]; isCopied {
-		return
-	}
-	advice := "this changes them"
-	if part == Key {
-		advice = "copy them again with --raw-keys"
-	}
-	c.Warn(fmt.Sprintf("some %ss fit schema %s, and get its new id; if the %[1]ss are longs, %[3]s", part, id, advice))
-}
+const declareHint = "name the parts that have a schema with --schemas key, value, both or none"
 
-// checkBinary accepts an id that the source does not know as the chance beginning of binary data, such as a UUID, unless the topic has
-// a subject for that part.
-func (c *Copier) checkBinary(ctx context.Context, id decode.ID, part Part, mayBeBinary bool) error {
-	if mayBeBinary && !c.absent[id.Subject] {
-		_, err := c.Source.Version(ctx, id.Subject, Latest)
-		if IsFailure(err) {
-			return err
-		}
-		c.absent[id.Subject] = IsNotFound(err)
+func (c *Copier) hasSubject(ctx context.Context, subject string) (bool, error) {
+	if has, ok := c.subjects[subject]; ok {
+		return has, nil
 	}
-	if mayBeBinary && c.absent[id.Subject] {
-		if part == Value { // binary keys are common, and the values reveal a wrong registry
-			c.Warn("some values begin like a schema id that the source registry does not have, and are copied unchanged")
-		}
-		return nil
+	_, err := c.Source.Version(ctx, subject, Latest)
+	if IsFailure(err) {
+		return false, err
 	}
-	return fmt.Errorf("the registry at %s has no schema %s; name the registry of the source cluster, or leave this record out", c.Source.host, id)
+	c.subjects[subject] = !IsNotFound(err)
+	return c.subjects[subject], nil
 }
 
 // targetID copies a record's schema, the first time.
@@ -207,7 +225,7 @@ func (c *Copier) targetID(ctx context.Context, s *serialized, part Part) (decode
 		subject = part.Subject(c.Topic)
 	}
 	subject = cmp.Or(c.Subjects[part], subject)
-	copied, err := c.copyDefinition(ctx, d, subject, 0)
+	copied, err := c.copyDefinition(ctx, d, subject, forRecord, 0)
 	if err != nil {
 		return decode.ID{}, err
 	}

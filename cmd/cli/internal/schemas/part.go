@@ -36,16 +36,6 @@ func (p Part) MayBeLong(r *recordjson.Record) bool {
 	return len(data) == 8 && data[0] == 0 && p.idHeader(r) == nil
 }
 
-// windowedLongSizes are the sizes of a long key in Kafka Streams: with a time window, in a window store's changelog, and with a session.
-var windowedLongSizes = []int{16, 20, 24}
-
-// MayBeginWithLong is MayBeLong, but includes windowed keys.
-func (p Part) MayBeginWithLong(r *recordjson.Record) bool {
-	data := p.Of(r).Bytes
-	mayBeWindowed := p == Key && slices.Contains(windowedLongSizes, len(data)) && data[0] == 0 && p.idHeader(r) == nil
-	return mayBeWindowed || p.MayBeLong(r)
-}
-
 func (p Part) header() string {
 	if p == Key {
 		return decode.KeyHeader

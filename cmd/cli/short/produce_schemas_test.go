@@ -157,39 +157,42 @@ func TestCopyTellsSchemaIDsFromOtherData(t *testing.T) {
 		want += r.key + "\t" + r.copied + "\n"
 	}
 	runRecordSteps(t, target, []recordStep{
-		{line: "produce t -i json --allow plain-values --copy-schemas-from " + source.SchemaRegistryURL(), in: in, says: "version 1 of shop.Deleted"},
+		{line: "produce t -i json --schemas value --allow plain-values --copy-schemas-from " + source.SchemaRegistryURL(), in: in, says: "version 1 of shop.Deleted"},
 		{line: "consume t -k", out: want},
 		{line: "consume t -d -n 1", out: `{"id":7}` + "\n"},
 	}...)
 }
 
-func TestCopyWarnsOfEachDoubt(t *testing.T) {
+func TestOnlyASubjectOrAnOptionGivesDataASchema(t *testing.T) {
 	t.Parallel()
 	source, target := brokertest.Start(t), startWithSchemas(t, "other string.avsc")
 	registerSchema(t, source, "customers-key", avroRecord("Key", "id"))
+	registerSchema(t, source, "mixed-value", avroRecord("Other", "id", "total"))
 	const id, newID, window = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02", "\x00\x00\x01\x9b\x76\xda\xa8\x00"
 	const threeBytes = "\x80\x88\x01" // an Avro long, or the end of a binary long
-	for _, c := range []struct{ topic, flags, key, value, want, warning string }{
+	for _, c := range []struct{ topic, flags, key, value, want, err string }{
 		{topic: "customers", key: id + threeBytes, want: newID + threeBytes + "\t"},
-		{topic: "dead-letters", key: id + "\x0e", want: newID + "\x0e\t"},
-		{topic: "windowed-longs", key: id + threeBytes + window, want: id + threeBytes + window + "\t", warning: "copied unchanged"},
-		{topic: "windowed-avro", flags: "--key-subject k", key: id + "\x0e" + window, want: newID + "\x0e" + window + "\t", warning: "do not fit"},
-		{topic: "ambiguous", key: id + threeBytes, want: newID + threeBytes + "\t", warning: "--raw-keys"},
-		{topic: "longs", flags: "--raw-keys", key: id + threeBytes, value: id + "\x0e", want: id + threeBytes + "\t" + newID + "\x0e"},
+		{topic: "dead-letters", key: id + "\x0e", err: "with --schemas"},
+		{topic: "dead-letters", flags: "--schemas key", key: id + "\x0e", value: "text", want: newID + "\x0e\ttext"},
+		{topic: "windowed-longs", key: id + threeBytes + window, want: id + threeBytes + window + "\t"},
+		{topic: "windowed-avro", flags: "--key-subject k", key: id + "\x0e" + window, want: newID + "\x0e" + window + "\t"},
+		{topic: "longs", key: id + threeBytes, err: "may be binary"},
+		{topic: "longs", flags: "--schemas value", key: id + threeBytes, value: id + "\x0e", want: id + threeBytes + "\t" + newID + "\x0e"},
+		{topic: "raw", flags: "--raw-keys", key: id + threeBytes, want: id + threeBytes + "\t"},
 		{topic: "other-longs", key: id + "abc", want: id + "abc\t"},
-		{topic: "timestamps", key: window, want: window + "\t"},
 		{topic: "uuids", key: "\x00the UUID's rest", want: "\x00the UUID's rest\t"},
-		{topic: "counts", flags: "--allow plain-values", value: "\x00\x00\x00" + id, want: "\t\x00\x00\x00" + id},
-		{topic: "unknown-id", flags: "--allow plain-values", value: window, want: "\t" + window, warning: "does not have"},
-		{topic: "wrong-source", value: id + "other", want: "\t" + newID + "other", warning: "do not fit schema 1"},
-		{topic: "filtered", flags: "--allow plain-values", value: `{"id":7}`, want: "\t" + `{"id":7}`},
+		{topic: "counts", flags: "--schemas none", value: id + threeBytes, want: "\t" + id + threeBytes},
+		{topic: "unknown-id", flags: "--schemas both", value: window, err: "has no schema 105334"},
+		{topic: "mixed", value: id + "other", err: "does not fit schema 1"},
+		{topic: "mixed", value: id + "\x0e", want: "\t" + newID + "\x0e"},
+		{topic: "t", flags: "--schemas all", err: "key, value, both or none"},
 	} {
 		encode := base64.StdEncoding.EncodeToString
 		in := fmt.Sprintf(`{"keyBase64":%q,"valueBase64":%q}`, encode([]byte(c.key)), encode([]byte(c.value)))
-		if warning := copyWarnings(t, source, target, in, c.topic+" "+c.flags); !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
-			t.Errorf("%s: warned %q, want %q", c.topic, warning, c.warning)
+		line := fmt.Sprintf("produce -i json --copy-schemas-from %s %s %s", source.SchemaRegistryURL(), c.topic, c.flags)
+		if runRecordSteps(t, target, recordStep{line: line, in: in, err: c.err}); c.err == "" {
+			runRecordSteps(t, target, recordStep{line: "consume -k " + c.topic, out: c.want + "\n"})
 		}
-		runRecordSteps(t, target, recordStep{line: "consume -k " + c.topic, out: c.want + "\n"})
 	}
 
 	// consume has decoded the long by chance.
@@ -205,70 +208,52 @@ func TestCopyWarnsOfEachDoubt(t *testing.T) {
 	}...)
 }
 
-func TestCopyJudgesAKeyByTheEarlierKeys(t *testing.T) {
-	t.Parallel()
-	source, target := brokertest.Start(t), startWithSchemas(t, "other string.avsc")
-	registerSchema(t, source, "shop.Key", avroRecord("Key", `{"name":"id","type":"string"}`))
-	const id, newID = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02"
-	exportOf := func(topic string, keys ...string) string {
-		must(t, source.Addr(), strings.Join(keys, "|\n")+"|", "produce -k | "+topic)
-		return withRegistry(t, source, "", "consume -d -o json "+topic)
-	}
-
-	if warning := copyWarnings(t, source, target, exportOf("encoded", id+"\x02a", id+"\x04ab"), "encoded"); warning != "" {
-		t.Errorf("encoded keys got the warning %q", warning)
-	}
-	runRecordSteps(t, target, recordStep{line: "consume -k encoded", out: newID + "\x02a\t\n" + newID + "\x04ab\t\n"})
-
-	const window = "\x00\x00\x01\x7b\x76\x5a\x28\x00"
-	for topic, suffix := range map[string]string{"windows": window, "changelog": window + "\x00\x00\x00\x00", "sessions": window + window} {
-		length := string(binary.AppendVarint(nil, int64(len("ab"+suffix))))
-		unfit, fitting := id+"\x7fab"+suffix, id+length+"ab"+suffix
-		export := exportOf(topic, unfit, fitting)
-		runRecordSteps(t, target, []recordStep{
-			{line: "produce -i json --copy-schemas-from " + source.SchemaRegistryURL() + " " + topic, in: export, says: "copied unchanged"},
-			{line: "consume -k " + topic, out: unfit + "\t\n" + fitting + "\t\n"},
-			{line: "produce -i json --value-subject other " + topic, in: export, err: "add --raw-keys"},
-		}...)
-	}
-}
-
-// copyWarnings copies an export, and returns the standard error from the first warning on.
-func copyWarnings(t *testing.T, source, target *brokertest.Broker, export, arguments string) string {
-	t.Helper()
-	line := fmt.Sprintf("produce -i json --copy-schemas-from %s --registry %s %s", source.SchemaRegistryURL(), target.SchemaRegistryURL(), arguments)
-	_, says, err := run(t, target.Addr(), export, line)
-	if err != nil {
-		t.Errorf("%s: %v", arguments, err)
-	}
-	_, warnings, _ := strings.Cut(says, "warning: ")
-	return warnings
-}
-
-func TestCopyWarnsIfItDisplacesTheLatestSchema(t *testing.T) {
+func TestCopyMakesNoOlderSchemaTheLatest(t *testing.T) {
 	t.Parallel()
 	source, target := brokertest.Start(t), brokertest.Start(t)
-	var newest sr.Schema
+	var versions []sr.Schema
 	var records []string
-	for _, field := range []string{"a", "b", "c"} {
-		newest = avroRecord("Value", fmt.Sprintf(`{"name":%q,"type":"long","default":0}`, field))
-		id := registerSchema(t, source, "t-value", newest).ID
-		records = append(records, fmt.Sprintf(`{"topic":"t","value":{},"valueSchema":"%d"}`, id))
+	for i, field := range []string{"a", "b", "c", "d"} {
+		versions = append(versions, avroRecord("Value", fmt.Sprintf(`{"name":%q,"type":"long","default":0}`, field)))
+		id := registerSchema(t, source, "t-value", versions[i]).ID
+		records = append(records, fmt.Sprintf(`{"topic":"t","value":{%q:1},"valueSchema":"%d"}`, field, id))
 	}
-	if err := registryClient(t, source).DeleteSchema(t.Context(), "t-value", 2, sr.SoftDelete); err != nil {
-		t.Fatal(err)
-	}
-	registerSchema(t, target, "prepared-value", newest)
-	for _, c := range []struct{ topic, export, warning string }{
-		{"ordered", strings.Join(records, ""), ""},
-		{"resumed", records[0], ""},
-		{"resumed", records[2], ""},
-		{"reversed", records[2] + records[0], ""},
-		{"prepared", records[0], "version 1 of prepared-value is no longer the latest"},
-		{"deleted", records[2] + records[1], "version 2 of deleted-value is no longer the latest"},
-	} {
-		if warning := copyWarnings(t, source, target, c.export, c.topic); !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
-			t.Errorf("%s: warned %q, want %q", c.topic, warning, c.warning)
+	for _, version := range []int{2, 4} {
+		if err := registryClient(t, source).DeleteSchema(t.Context(), "t-value", version, sr.SoftDelete); err != nil {
+			t.Fatal(err)
 		}
+	}
+	registerSchema(t, target, "prepared-value", versions[2])
+	for _, c := range []struct{ topic, fields string }{
+		{"ordered", "abcd"}, {"old", "a"}, {"reversed", "dcba"}, {"prepared", "a"}, {"prepared", "ab"}, {"deleted", "b"}, {"withdrawn", "d"},
+	} {
+		var export, want string
+		for _, field := range c.fields {
+			export, want = export+records[field-'a'], want+fmt.Sprintf(`{"%c":1}`+"\n", field)
+		}
+		runRecordSteps(t, target, []recordStep{
+			{line: "produce -i json " + c.topic + " --copy-schemas-from " + source.SchemaRegistryURL(), in: export},
+			{line: fmt.Sprintf("consume -d %s --from -%d", c.topic, len(c.fields)), out: want},
+		}...)
+		if latest, err := registryClient(t, target).SchemaByVersion(t.Context(), c.topic+"-value", -1); err != nil || !strings.Contains(latest.Schema.Schema, `"c"`) {
+			t.Errorf("%s: the latest version is %s, %v", c.topic, latest.Schema.Schema, err)
+		}
+	}
+}
+
+func TestCopyKeepsTheLatestVersionOfAReference(t *testing.T) {
+	t.Parallel()
+	source, target := brokertest.Start(t), brokertest.Start(t)
+	registerSchema(t, source, "money", avroRecord("Money", "net"))
+	newer := registerSchema(t, target, "money", avroRecord("Money", "net", "tax"))
+	order := avroRecord("Order", `{"name":"price","type":"Money"}`)
+	order.References = []sr.SchemaReference{{Name: "Money", Subject: "money", Version: 1}}
+	registerSchema(t, source, "t-value", order)
+	const value = `{"price":{"net":5}}` + "\n"
+	withRegistry(t, source, value, "produce t -e")
+	export, line := withRegistry(t, source, "", "consume t -o json"), "produce t -i json --copy-schemas-from "+source.SchemaRegistryURL()
+	runRecordSteps(t, target, []recordStep{{line: line, in: export, says: "version 1 of money-copy-"}, {line: line, in: export}, {line: "consume t -d", out: value + value}}...)
+	if latest, err := registryClient(t, target).SchemaByVersion(t.Context(), "money", -1); err != nil || latest.ID != newer.ID {
+		t.Errorf("the latest version is %s, %v", latest.Schema.Schema, err)
 	}
 }

@@ -1,7 +1,10 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -42,7 +45,8 @@ func TestRecordsPage(t *testing.T) {
 		).Replace(strings.Join(fencedBlocks(t, "records.md", "sh"), "")))
 		for _, want := range []string{
 			"orders, including 1 with a null value (tombstones)\ntwo teas\n" + "one coffee\ntwo teas\n" + "two teas\ncluster: dev", // by offset, --key and --latest
-			"4 records written to orders-restored", "cluster: staging", `{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`,
+			"4 records written to orders-restored", "cluster: staging", "2 records written to orders-ada", "1 record written to orders-invalid",
+			`{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`,
 		} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%q is not in:\n%s", want, out)
@@ -100,4 +104,19 @@ func TestRecordsWithConfluentSerializers(t *testing.T) {
 			})
 		}
 	})
+}
+
+// TestCopyOfRandomRecords compares what Confluent's deserializers read in two clusters with different schema ids.
+func TestCopyOfRandomRecords(t *testing.T) {
+	needAll(t)
+	needPlaintext(t)
+	source, sourceRegistry := withRegistry(t)
+	target, targetRegistry := withRegistry(t)
+	program, args, err := harness.CopiesPython(sourceRegistry)
+	harness.Must(t, err)
+	seed := cmp.Or(os.Getenv("RAPID_SEED"), fmt.Sprint(rand.Uint32()))
+	args = append(args, targetRegistry, source.Addr, target.Addr, world.Gregor(t), seed)
+	if out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput(); err != nil {
+		t.Fatalf("RAPID_SEED=%s: %v\n%s", seed, err, out)
+	}
 }

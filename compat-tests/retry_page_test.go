@@ -48,9 +48,12 @@ gregor consume orders.retry -g kitchen -n 1
 gregor topic describe orders.retry
 gregor kafka-console-share-consumer --bootstrap-server $GREGOR_BROKERS --topic jobs --group mailers --max-messages 3 --reject
 gregor consume dlq.jobs -f -n 3 | sed 's/^/dead: /'
-`
+gregor produce orders.dead -H attempts=3 -H error=none poison
+` + strings.Repeat(fencedBlocks(t, retryPage, "bash")[0], 2) + "gregor consume orders -o json\n"
 	expectMatches(t, runPage(t, t.TempDir(), gregorDirectory(t), script),
-		`\nagain\n`, `delivery\.delay\.ms=1000\n`, `dead: ada@example.com\ndead: nobody\ndead: bob@example.com\n`)
+		`\nagain\n`, `delivery\.delay\.ms=1000\n`, `dead: ada@example.com\ndead: nobody\ndead: bob@example.com\n`,
+		`1 record written to orders\n3 records written to jobs\n0 records written to orders\n0 records written to jobs\n`,
+		`"offset":3,.*"value":"poison"(,"headers":\[\])?}`)
 }
 
 // TestRetryPageWorkers runs the page's workers, which must print what the page says. Before that, the worker of the retry topic runs

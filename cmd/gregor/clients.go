@@ -43,7 +43,7 @@ func addClients(root *cobra.Command) {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 			context.AfterFunc(ctx, stop) // a second signal ends the process
 			cmd.SetContext(ctx)
-			if cmd.Name() == "produce" || cmd.Name() == "consume" {
+			if slices.Contains([]string{"produce", "consume", "copy"}, cmd.Name()) {
 				collectLessOften()
 			}
 		}

@@ -237,6 +237,11 @@ func RegistryPythonBin() (string, error) {
 	return pythonWith("python-registry", "registry-requirements.txt")
 }
 
+// CopiesPython is that of a program that checks gregor copy with random records. url is the source's registry.
+func CopiesPython(url string) (program string, args []string, err error) {
+	return registryPython("copies.py", url)
+}
+
 func registryPython(script, url string) (program string, args []string, err error) {
 	python, err := RegistryPythonBin()
 	return python, pythonArgs(script, url), err

@@ -145,7 +145,7 @@ func (c *consumer) take(ctx context.Context, r *kgo.Record) error {
 	return nil
 }
 
-func (c *consumer) settle(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
+func (c *consumer) flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
 	err := c.printer.out.Flush()
 	if err == nil && c.joining != nil {
 		err = c.awaitNextProgram(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -101,7 +102,7 @@ func (c *reading) prepareMember(props cli.Properties) error {
 	return nil
 }
 
-// inGroup commits what the sink has settled, also after an error. ends may be nil.
+// inGroup commits what the sink has flushed, also after an error. ends may be nil.
 func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []string, ends map[cli.TopicPartition]int64) error {
 	opts := []kgo.Opt{kgo.ConsumeTopics(topics...)}
 	if ends != nil {
@@ -113,6 +114,13 @@ func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []st
 	}
 	defer r.Close()
 	c.joining = r.Joining()
-	err = c.read(ctx, r, ends)
+	if err = c.read(ctx, r, ends); err == nil && c.most != 0 {
+		for _, tp := range r.Assigned() {
+			delete(ends, tp)
+		}
+		if others := slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare); len(others) > 0 {
+			err = fmt.Errorf("another member of %s has %s, whose records may not be copied yet", props["group.id"], cli.Names(others))
+		}
+	}
 	return cmp.Or(err, r.Commit(ctx, c.timeout))
 }

@@ -129,14 +129,18 @@ func (s *keySearch) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 	return decoded == s.key || s.asJSON != nil && reflect.DeepEqual(decoded, s.asJSON), nil
 }
 
+func (s *keySearch) describeAbsence(forBinaryKeys string) string {
+	text := fmt.Sprintf("found no record with the key %q", s.typed)
+	if s.sawBinary {
+		text += "; some keys are binary: " + forBinaryKeys
+	}
+	return text
+}
+
 // finish prints the latest record of each topic, or says that nothing was found. Between partitions, the timestamps decide.
 func (s *keySearch) finish(ctx context.Context, p *printer) error {
 	if !s.found {
-		hint := ""
-		if s.sawBinary {
-			hint = "; some keys are binary: add --decode if they have a schema, or give --key-format long, int or hex"
-		}
-		fmt.Fprintf(p.warnings, "found no record with the key %q%s\n", s.typed, hint)
+		fmt.Fprintln(p.warnings, s.describeAbsence("add --decode if they have a schema, or give --key-format long, int or hex"))
 	}
 	byTopic := map[string][]*kgo.Record{}
 	for tp, r := range s.latest {

@@ -20,8 +20,8 @@ import (
 type recordSink interface {
 	// take gets each selected record, in the order of its partition.
 	take(ctx context.Context, r *kgo.Record) error
-	// settle gets the records of a poll that were taken or left out, and returns those that a group may commit.
-	settle(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error)
+	// flush gets the records of a poll that were taken or left out, and returns those that a group may commit.
+	flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error)
 }
 
 // reading passes the records that the options of consume or copy select to a sink.
@@ -37,7 +37,7 @@ type reading struct {
 	group          string
 	noGroup        bool
 	key, keyFormat string
-	// largestPoll is 0, or limits the records between two calls of settle.
+	// largestPoll is 0, or limits the records between two calls of flush.
 	largestPoll int
 
 	// search is nil without --key.
@@ -154,10 +154,8 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPar
 		switch {
 		case len(records) > 0 || joining && c.joining.Err() != nil:
 			last = time.Now()
-		case ctx.Err() != nil && c.follow:
-			return nil
 		case ctx.Err() != nil:
-			return errors.New("interrupted before the end of the records")
+			return c.interrupted()
 		case joining && over:
 			return fmt.Errorf("the group gave this member no partitions within %v (--timeout)", c.timeout)
 		case over:
@@ -171,7 +169,9 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPar
 				return fmt.Errorf("nothing came from %s within %v (--timeout): there may be more", cli.Names(silent), c.timeout)
 			}
 		}
-		if err := c.deliver(ctx, r, records, ends); err != nil {
+		if err := c.deliver(ctx, r, records, ends); errors.Is(err, context.Canceled) && ctx.Err() != nil {
+			return c.interrupted()
+		} else if err != nil {
 			return err
 		}
 		if len(records) > 0 {
@@ -181,12 +181,20 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPar
 	return nil
 }
 
+// interrupted is nil for a reader that follows, because that is how one ends it.
+func (c *reading) interrupted() error {
+	if c.follow {
+		return nil
+	}
+	return errors.New("interrupted before the end of the records")
+}
+
 // deliver passes records to the sink, and then lets those count as read that the sink is done with.
 func (c *reading) deliver(ctx context.Context, r *cli.Reader, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
 	passed, err := c.pass(ctx, records, ends)
-	settled, unsettled := c.sink.settle(ctx, passed)
-	r.MarkRead(settled...)
-	return cmp.Or(unsettled, err)
+	flushed, unflushed := c.sink.flush(ctx, passed)
+	r.MarkRead(flushed...)
+	return cmp.Or(unflushed, err)
 }
 
 // expected are the partitions of which there may be more.

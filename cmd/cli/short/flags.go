@@ -39,6 +39,8 @@ type flags struct {
 	cluster     clusters.Cluster
 	// needsOnlyRegistry says that --registry alone names the target of the command.
 	needsOnlyRegistry bool
+	// optionPrefix begins the options of a second cluster, for which neither the environment nor the current cluster counts.
+	optionPrefix string
 	// given says whether a flag is on the command line.
 	given func(name string) bool
 	// httpGiven says the same of --http, which may belong to a subcommand.
@@ -47,7 +49,7 @@ type flags struct {
 	owner *cobra.Command
 }
 
-// Commands are topic, produce, consume, group, client, top, user, acl, quota, schema, broker, balance, doctor, follow and cluster.
+// Commands are topic, produce, consume, copy, group, client, top, user, acl, quota, schema, broker, balance, doctor, follow and cluster.
 func Commands(s *cli.Session) []*cobra.Command {
 	var warned sync.Map // a command may have several clients
 	s.Unreachable = func(node int32, address string) {
@@ -62,7 +64,7 @@ func Commands(s *cli.Session) []*cobra.Command {
 		fmt.Fprintf(s.Err, "warning: the broker at %s stopped responding; retrying\n", address)
 	}
 	var all []*cobra.Command
-	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newGroup, newClient, newTop, newUser, newACL, newQuota, newSchema, newBroker, newBalance, newDoctor} {
+	for _, make := range []func(*flags) *cobra.Command{newTopic, newProduce, newConsume, newCopy, newGroup, newClient, newTop, newUser, newACL, newQuota, newSchema, newBroker, newBalance, newDoctor} {
 		f := &flags{session: s}
 		cmd := make(f)
 		p := cmd.PersistentFlags()
@@ -121,6 +123,8 @@ func (f *flags) connect(ctx context.Context, props cli.Properties, opts ...kgo.O
 	switch {
 	case errors.Is(err, cli.ErrNoAnswer) && f.clusterName != "":
 		return nil, fmt.Errorf("no broker of the cluster %s responds at %s (gregor cluster list shows its options)", f.clusterName, props["bootstrap.servers"])
+	case errors.Is(err, cli.ErrNoAnswer) && f.optionPrefix != "":
+		return nil, fmt.Errorf("no broker responds at %s (--%sconfig says whether it needs TLS or SASL)", props["bootstrap.servers"], f.optionPrefix)
 	case errors.Is(err, cli.ErrNoAnswer):
 		return nil, fmt.Errorf("no broker responds at %s (-b says where it is, and --config whether it needs TLS or SASL)", props["bootstrap.servers"])
 	}

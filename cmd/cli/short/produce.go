@@ -113,15 +113,20 @@ func (p *producer) checkFlags() error {
 	return nil
 }
 
-func (p *producer) parseHeaders(pairs []string) error {
+func (p *producer) parseHeaders(pairs []string) (err error) {
+	p.headers, err = parseHeaders(pairs)
+	return err
+}
+
+func parseHeaders(pairs []string) (headers []recordjson.Header, _ error) {
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return fmt.Errorf("-H %s is not of the form key=value", pair)
+			return nil, fmt.Errorf("-H %s is not of the form key=value", pair)
 		}
-		p.headers = append(p.headers, recordjson.Header{Key: key, Value: []byte(value)})
+		headers = append(headers, recordjson.Header{Key: key, Value: []byte(value)})
 	}
-	return nil
+	return headers, nil
 }
 
 func (p *producer) run(ctx context.Context, props cli.Properties, values []string, out io.Writer) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
-// delivery writes the records of produce, and counts what became of them.
+// delivery writes the records of produce or copy, and counts what became of them.
 type delivery struct {
 	topic string
 	// producer is nil in a dry run.
@@ -26,6 +26,8 @@ type delivery struct {
 	echo io.Writer
 	// namesLines adds the line of the input to a broker's error.
 	namesLines bool
+	// noteLoss may be nil. It is told of each record that is not written, and adds the origin to the error.
+	noteLoss func(origin, error) error
 	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
 	partitions int32
 	progress   recordProgress
@@ -39,7 +41,7 @@ type delivery struct {
 	tombstones  int64
 }
 
-// origin is where a record comes from. The partition is -1 if the input names none.
+// origin is where a record comes from. In a copy, line is the offset. The partition is -1 if the input names none.
 type origin struct {
 	line      int
 	partition int32
@@ -89,7 +91,9 @@ func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 		if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
 			d.unconfirmed++
 		}
-		if err = cli.Refused(err); d.namesLines || isCause {
+		if err = cli.Refused(err); d.noteLoss != nil {
+			err = d.noteLoss(from, err)
+		} else if d.namesLines || isCause {
 			err = atLine(from.line, err)
 		}
 		if isCause && !d.namesCause {

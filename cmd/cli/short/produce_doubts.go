@@ -33,7 +33,9 @@ var doubts = []string{
 // allowed has the values of --allow.
 type allowed []string
 
-func (a allowed) check() error {
+func (a allowed) check() error { return a.checkAmong(doubts) }
+
+func (a allowed) checkAmong(doubts []string) error {
 	for _, name := range a {
 		if !slices.Contains(doubts, name) {
 			return fmt.Errorf("--allow %s: choose from %s", name, strings.Join(doubts, ", "))
@@ -44,8 +46,8 @@ func (a allowed) check() error {
 
 func (a allowed) has(d doubt) bool { return slices.Contains(a, string(d)) }
 
-// refuse returns nil if the doubt is allowed.
-func (a allowed) refuse(d doubt, cause error) error {
+// reject returns nil if the doubt is allowed.
+func (a allowed) reject(d doubt, cause error) error {
 	if a.has(d) {
 		return nil
 	}
@@ -56,15 +58,15 @@ func (a allowed) refuse(d doubt, cause error) error {
 func (p *producer) checkExport(r *recordjson.Record) error {
 	var replaced, missing, falling error
 	if r.MayBeReplaced {
-		replaced = p.allowed.refuse(replacedBytes,
+		replaced = p.allowed.reject(replacedBytes,
 			errors.New("the record has the character U+FFFD, which rpk and jq write in place of binary data; export with gregor consume -o json"))
 	}
 	if r.LacksValue {
-		missing = p.allowed.refuse(missingValues,
+		missing = p.allowed.reject(missingValues,
 			errors.New("value: the field is missing, so the record would be a tombstone, but older versions of rpk also leave an empty value out"))
 	}
 	if previous, falls := p.order.follows(r); falls {
-		falling = p.allowed.refuse(fallingOffsets, fmt.Errorf(
+		falling = p.allowed.reject(fallingOffsets, fmt.Errorf(
 			"offset: %d comes after %d of the same partition, so a key could end with an older value; reverse a file that has the newest record first with tac",
 			r.Offset, previous))
 	}
@@ -88,19 +90,22 @@ func (o orderCheck) follows(r *recordjson.Record) (previous int64, falls bool) {
 	return previous, r.Offset < previous
 }
 
-// checkAge rejects a record that the topic's retention may delete at its next check.
 func (p *producer) checkAge(ctx context.Context, to *delivery, timestamp time.Time) error {
-	if to.producer == nil || timestamp.IsZero() || timestamp.UnixMilli() < 0 || p.allowed.has(expiredRecords) {
+	return to.checkAge(ctx, timestamp, p.allowed, "raise retention.ms, or remove the field time, in which a number counts milliseconds")
+}
+
+// checkAge rejects a record that the topic's retention may delete at its next check.
+func (d *delivery) checkAge(ctx context.Context, timestamp time.Time, allowed allowed, advice string) error {
+	if d.producer == nil || timestamp.IsZero() || timestamp.UnixMilli() < 0 || allowed.has(expiredRecords) {
 		return nil
 	}
-	retention := to.producer.Retention(ctx)
+	retention := d.producer.Retention(ctx)
 	if retention <= 0 || time.Since(timestamp) <= retention {
 		return nil
 	}
-	return p.allowed.refuse(expiredRecords, fmt.Errorf(
-		"time: the record is of %s, but %s keeps records for %s, so the broker may delete it within minutes; "+
-			"raise retention.ms, or remove the field time, in which a number counts milliseconds",
-		timestamp.UTC().Format(time.RFC3339), p.topic, roughAge(retention.Milliseconds())))
+	return allowed.reject(expiredRecords, fmt.Errorf(
+		"time: the record is of %s, but %s keeps records for %s, so the broker may delete it within minutes; %s",
+		timestamp.UTC().Format(time.RFC3339), d.topic, roughAge(retention.Milliseconds()), advice))
 }
 
 // checkPartition rejects a key that would leave the partition that the input names for this topic. A partition of another topic says
@@ -116,7 +121,7 @@ func (p *producer) checkPartition(ctx context.Context, to *delivery, r *recordjs
 	if hashed, ok := p.partitioner.Of(r.Key.Bytes, count); ok && hashed == named {
 		return nil
 	}
-	return p.allowed.refuse(movedKeys, fmt.Errorf(
+	return p.allowed.reject(movedKeys, fmt.Errorf(
 		"partition: the key would leave partition %d, where its earlier records would stay, even after a tombstone; "+
 			"add --keep-partitions, or the --partitioner of the topic's producers", named))
 }

@@ -107,7 +107,7 @@ func (s *serializer) serialize(ctx context.Context, r *recordjson.Record, part s
 		return fmt.Errorf("the decoded %[1]s was edited, or lacks its original bytes; encode it with --encode, --%[1]s-subject or --proto, "+
 			"or remove %[1]sSchema and %[1]sBase64 to write plain JSON", part)
 	case s.copier != nil && part == schemas.Value && len(data.Bytes) > 0 && !s.copier.Declared.Excludes(part):
-		return s.allowed.refuse(plainValues, errors.New("there is no schema id; if the value is decoded, keep its field valueSchema, or add --encode"))
+		return s.allowed.reject(plainValues, errors.New("there is no schema id; if the value is decoded, keep its field valueSchema, or add --encode"))
 	case s.copier == nil && s.target != nil && mayHaveID:
 		return s.checkID(ctx, r, part)
 	}
@@ -123,9 +123,9 @@ func (s *serializer) checkID(ctx context.Context, r *recordjson.Record, part sch
 		if part == schemas.Key {
 			hint += ". If the keys are binary, such as longs, add --raw-keys"
 		}
-		return s.allowed.refuse(foreignIDs, fmt.Errorf("%w\n%s", err, hint))
+		return s.allowed.reject(foreignIDs, fmt.Errorf("%w\n%s", err, hint))
 	case schemas.IsForbidden(err):
-		return s.allowed.refuse(foreignIDs, fmt.Errorf("%w\nThe id is right only if the record comes from the same registry", err))
+		return s.allowed.reject(foreignIDs, fmt.Errorf("%w\nThe id is right only if the record comes from the same registry", err))
 	}
 	return err
 }

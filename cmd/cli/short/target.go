@@ -51,7 +51,7 @@ func (f *flags) properties() (cli.Properties, error) {
 		f.serversSource = serversTyped
 	case props["bootstrap.servers"] != "":
 		f.serversSource = serversFromFile
-	case os.Getenv(BrokersVariable) != "":
+	case os.Getenv(BrokersVariable) != "" && f.optionPrefix == "":
 		f.serversSource, props["bootstrap.servers"] = serversFromEnvironment, os.Getenv(BrokersVariable)
 	default:
 		f.serversSource, props["bootstrap.servers"] = serversByDefault, defaultServers
@@ -82,7 +82,7 @@ func (f *flags) properties() (cli.Properties, error) {
 }
 
 func (f *flags) usesDefaultAddress() bool {
-	return f.serversSource == serversByDefault && f.httpAddress == "" && !(f.needsOnlyRegistry && f.given("registry"))
+	return f.serversSource == serversByDefault && f.optionPrefix == "" && f.httpAddress == "" && !(f.needsOnlyRegistry && f.given("registry"))
 }
 
 // typedProperties are those of -b and -X.

@@ -74,6 +74,8 @@ type copying struct {
 	delivery delivery
 	// lost has the lowest offset of each source partition that the target has not taken. The delivery writes it until it is flushed.
 	lost map[int32]int64
+	// polled is zero until timeOfPoll is called for a poll.
+	polled time.Time
 	// record is reused.
 	record recordjson.Record
 }
@@ -238,6 +240,7 @@ func detach(r *recordjson.Record) {
 
 // flush lets a group commit each partition up to the first record that the target has not acknowledged.
 func (c *copying) flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
+	c.polled = time.Time{}
 	if c.group == "" && !c.follow {
 		return nil, nil // the next poll overlaps with the writes
 	}

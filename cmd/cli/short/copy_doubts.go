@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
 )
@@ -24,7 +25,15 @@ func (c *copying) check(ctx context.Context, r *recordjson.Record) error {
 			return err
 		}
 	}
-	return c.delivery.checkAge(ctx, r.Time, c.allowed, "raise retention.ms, leave the record out with --from, or add --new-timestamps")
+	return c.delivery.checkAge(ctx, r.Time, c.timeOfPoll, c.allowed, "raise retention.ms, leave the record out with --from, or add --new-timestamps")
+}
+
+// timeOfPoll asks the clock once for each poll, which saves some percent of the CPU time with small records.
+func (c *copying) timeOfPoll() time.Time {
+	if c.polled.IsZero() {
+		c.polled = time.Now()
+	}
+	return c.polled
 }
 
 // isEmptyDeadLetter says that a share group has written a record without the key and the value of the original.

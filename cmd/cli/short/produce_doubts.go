@@ -91,16 +91,16 @@ func (o orderCheck) follows(r *recordjson.Record) (previous int64, falls bool) {
 }
 
 func (p *producer) checkAge(ctx context.Context, to *delivery, timestamp time.Time) error {
-	return to.checkAge(ctx, timestamp, p.allowed, "raise retention.ms, or remove the field time, in which a number counts milliseconds")
+	return to.checkAge(ctx, timestamp, time.Now, p.allowed, "raise retention.ms, or remove the field time, in which a number counts milliseconds")
 }
 
 // checkAge rejects a record that the topic's retention may delete at its next check.
-func (d *delivery) checkAge(ctx context.Context, timestamp time.Time, allowed allowed, advice string) error {
+func (d *delivery) checkAge(ctx context.Context, timestamp time.Time, now func() time.Time, allowed allowed, advice string) error {
 	if d.producer == nil || timestamp.IsZero() || timestamp.UnixMilli() < 0 || allowed.has(expiredRecords) {
 		return nil
 	}
 	retention := d.producer.Retention(ctx)
-	if retention <= 0 || time.Since(timestamp) <= retention {
+	if retention <= 0 || now().Sub(timestamp) <= retention {
 		return nil
 	}
 	return allowed.reject(expiredRecords, fmt.Errorf(

@@ -91,7 +91,7 @@ var layers = map[string]layer{
 	"schema/protobuf":   {ours: []string{"schema/schemacheck", "schema/registry", "schema/decimal"}, third: []string{protocompile, protobuf}},
 
 	// Schema validation.
-	"schema/internal/jsontree":             {},
+	"schema/internal/jsontree":             {third: []string{jsontext}},
 	"schema/schemacheck":                   {third: []string{jsontext}},
 	"schema/jsonschema/internal/jsoncheck": {ours: []string{"schema/schemacheck"}, third: []string{santhosh, jsontext}},
 	"schema/validation": {

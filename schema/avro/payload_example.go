@@ -49,7 +49,7 @@ func scalarExample(l *layout) string {
 	switch {
 	case isTime && (l.kind == "int" || l.kind == "long"):
 		return `"` + t.example() + `"`
-	case numberBits[l.kind] > 0, l.isDecimal(), l.isVariableDecimal():
+	case l.kind == "int", l.kind == "long", l.kind == "float", l.kind == "double", l.isDecimal(), l.isVariableDecimal():
 		return "0"
 	case l.kind == "boolean":
 		return "false"

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/schema/decimal"
@@ -30,17 +31,21 @@ const (
 
 var errCostly = errors.New("the record is too large, or too many of its unions do not name their branch")
 
+var parsers = sync.Pool{New: func() any { return new(jsontree.Parser) }}
+
 // Payload writes JSON in Avro's binary form. It takes what JSON shows, and Avro's own JSON with the
 // names of branches. A missing field gets its default.
 func (s *Schema) Payload(text []byte, _ string) ([]byte, error) {
-	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return nil, fmt.Errorf("this is not JSON: %w", err)
-	}
-	v, err := parseJSON(string(text))
+	parser := parsers.Get().(*jsontree.Parser)
+	defer parsers.Put(parser)
+	v, err := parser.Parse(text, deepest)
 	if err != nil {
+		if err := json.Unmarshal(text, new(json.RawMessage)); err != nil { // its messages are plainer
+			return nil, fmt.Errorf("this is not JSON: %w", err)
+		}
 		return nil, errDeepPayload
 	}
-	w := &payloadWriter{}
+	w := &payloadWriter{out: make([]byte, 0, len(text))}
 	if err := w.value(s.layout(), v); err != nil {
 		return nil, cmp.Or(w.limit, err)
 	}
@@ -141,24 +146,29 @@ func (w *payloadWriter) scalar(l *layout, scalar any) error {
 	return nil
 }
 
-var numberBits = map[string]int{"int": 32, "long": 64, "float": 32, "double": 64}
+func (l *layout) numberBits() int {
+	if l.kind == "int" || l.kind == "float" {
+		return 32
+	}
+	return 64
+}
 
 func (w *payloadWriter) number(l *layout, text string) error {
 	switch {
 	case l.isDecimal(), l.isVariableDecimal():
 		return w.decimal(l, text)
 	case l.kind == "int", l.kind == "long":
-		n, err := strconv.ParseInt(text, 10, numberBits[l.kind])
+		n, err := strconv.ParseInt(text, 10, l.numberBits())
 		if err != nil && !w.exact {
-			n, err = strconv.ParseInt(withoutFraction(text), 10, numberBits[l.kind])
+			n, err = strconv.ParseInt(withoutFraction(text), 10, l.numberBits())
 		}
 		if err != nil {
-			return fmt.Errorf("a whole number of %d bits is expected", numberBits[l.kind])
+			return fmt.Errorf("a whole number of %d bits is expected", l.numberBits())
 		}
 		w.out = binary.AppendVarint(w.out, n)
 		return nil
 	}
-	f, err := strconv.ParseFloat(text, numberBits[l.kind])
+	f, err := strconv.ParseFloat(text, l.numberBits())
 	switch {
 	case err == nil && l.kind == "float":
 		w.out = binary.LittleEndian.AppendUint32(w.out, math.Float32bits(float32(f)))
@@ -280,6 +290,9 @@ func (w *payloadWriter) textAsBytes(l *layout, text string) error {
 }
 
 func (w *payloadWriter) record(l *layout, v *jsontree.Value) error {
+	if slices.EqualFunc(l.fields, v.Members, func(f fieldLayout, m jsontree.Member) bool { return f.name == m.Name }) {
+		return w.fieldsInOrder(l, v)
+	}
 	given := make(map[string]*jsontree.Value, len(v.Members))
 	for _, m := range v.Members {
 		given[m.Name] = m.Value
@@ -293,6 +306,16 @@ func (w *payloadWriter) record(l *layout, v *jsontree.Value) error {
 	for _, m := range v.Members {
 		if given[m.Name] != nil && !w.inDefault {
 			return misfitAt("."+m.Name, errors.New(l.name+" has no such field"))
+		}
+	}
+	return nil
+}
+
+// fieldsInOrder spares the usual record a map of its members.
+func (w *payloadWriter) fieldsInOrder(l *layout, v *jsontree.Value) error {
+	for i, f := range l.fields {
+		if err := w.value(f.of, v.Members[i].Value); err != nil {
+			return misfitAt("."+f.name, err)
 		}
 	}
 	return nil

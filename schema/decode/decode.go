@@ -125,5 +125,6 @@ func TypeName(schema registry.Schema, payload []byte) string {
 
 // Join puts a schema's id before a payload, as serializers do by default.
 func Join(id int32, payload []byte) []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{byNumber}, uint32(id)), payload...)
+	joined := append(make([]byte, 0, 1+numberSize+len(payload)), byNumber)
+	return append(binary.BigEndian.AppendUint32(joined, uint32(id)), payload...)
 }

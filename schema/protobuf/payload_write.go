@@ -28,14 +28,39 @@ func (s *schema) Payload(text []byte, message string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = s.standardJSON(descriptor, text); err != nil {
-		return nil, err
-	}
-	value := dynamicpb.NewMessage(descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: maxDepth}).Unmarshal(text, value); err != nil {
-		return nil, errors.New(errorPosition.ReplaceAllString(err.Error(), ""))
+	// protojson rejects short forms, so only a record that has one needs rewriting.
+	value, reader := dynamicpb.NewMessage(descriptor), protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: maxDepth}
+	if s.mayBeMisread || reader.Unmarshal(text, value) != nil {
+		if text, err = s.standardJSON(descriptor, text); err != nil {
+			return nil, err
+		}
+		if err := reader.Unmarshal(text, value); err != nil {
+			return nil, errors.New(errorPosition.ReplaceAllString(err.Error(), ""))
+		}
 	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(s.indexesOf(descriptor), value)
+}
+
+func anyReachesAmbiguity(messages protoreflect.MessageDescriptors, seen map[protoreflect.MessageDescriptor]bool) bool {
+	for i := range messages.Len() {
+		if m := messages.Get(i); reachesAmbiguity(m, seen) || anyReachesAmbiguity(m.Messages(), seen) {
+			return true
+		}
+	}
+	return false
+}
+
+// reachesAmbiguity looks for an Any, and for a field whose name is the JSON name of another field.
+func reachesAmbiguity(m protoreflect.MessageDescriptor, seen map[protoreflect.MessageDescriptor]bool) bool {
+	seen[m] = true
+	for i := range m.Fields().Len() {
+		f := m.Fields().Get(i)
+		other := m.Fields().ByJSONName(f.TextName())
+		if other != nil && other != f || f.Message() != nil && !seen[f.Message()] && reachesAmbiguity(f.Message(), seen) {
+			return true
+		}
+	}
+	return m.FullName() == anyMessage
 }
 
 // errorPosition points into the rewritten JSON, which the user has not seen.

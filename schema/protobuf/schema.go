@@ -28,6 +28,8 @@ type schema struct {
 	compiled   *compiled
 	references []registry.Reference
 	sentFormat string
+	// mayBeMisread says that protojson could accept JSON for one of the messages, and take it otherwise than standardJSON does.
+	mayBeMisread bool
 }
 
 // Parse takes the text of a .proto file, or a FileDescriptorProto in base64.
@@ -38,6 +40,7 @@ func (Format) Parse(text string, references []registry.Reference) (registry.Sche
 	}
 	s := &schema{file: file.FileDescriptor, types: dynamicpb.NewTypes(file.files), canonical: printFile(file, false), normalized: printFile(file, true)}
 	s.compiled, s.references = file, references
+	s.mayBeMisread = anyReachesAmbiguity(s.file.Messages(), map[protoreflect.MessageDescriptor]bool{})
 	if isDescriptor(text) {
 		s.sentFormat = "serialized"
 	}

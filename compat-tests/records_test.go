@@ -44,7 +44,8 @@ func TestRecordsPage(t *testing.T) {
 			"staging.example.com:9092", staging.Addr, "http://staging.example.com:8081", stagingRegistry,
 		).Replace(strings.Join(fencedBlocks(t, "records.md", "sh"), "")))
 		for _, want := range []string{
-			"orders, including 1 with a null value (tombstones)\ntwo teas\n" + "one coffee\ntwo teas\n" + "two teas\ncluster: dev", // by offset, --key and --latest
+			"customers, including 2 with a null value (tombstones)\ntwo teas\n" + "one coffee\ntwo teas\n" + "two teas\ncluster: dev", // by offset, --key and --latest
+			"orders, including 1 with a null value (tombstones)",
 			"4 records written to orders-restored", "cluster: staging", "2 records written to orders-ada", "1 record written to orders-invalid",
 			`{"total":12.5}`, `{"total":25}`, `{"page":"/cart"}`,
 		} {
@@ -58,6 +59,24 @@ func TestRecordsPage(t *testing.T) {
 		const replayed = `["one juice",[{"key":"replayed","value":"true"}]]` + "\n"
 		if got := shell("gregor consume orders --from 2 -o json | jq -c '[.value, .headers]'"); got != replayed {
 			t.Errorf("replayed %s", got)
+		}
+	})
+}
+
+// TestCSVRecipe runs the commands of docs/records.md that need DuckDB.
+func TestCSVRecipe(t *testing.T) {
+	needAll(t)
+	needPlaintext(t)
+	duckDB, err := harness.DuckDBDirectory()
+	harness.Must(t, err)
+	bin := gregorDirectory(t) + ":" + duckDB
+	onOwn(t, nil, func(t *testing.T, b *harness.Broker) {
+		recipe := strings.Join(fencedBlocks(t, "records.md", "bash"), "")
+		parquet := strings.NewReplacer("read_csv('people.csv', all_varchar = true)", "'people.parquet'", "copy.csv", "copy.parquet").Replace(recipe)
+		out := runPage(t, t.TempDir(), bin, "export GREGOR_BROKERS="+b.Addr+"\n"+recipe+"cmp people.csv copy.csv\n"+
+			`duckdb -c "COPY (FROM 'people.csv') TO 'people.parquet'"`+"\n"+parquet+"test -s copy.parquet\ngregor consume people -k")
+		if want := strings.Repeat("007\t"+`{"id":"007","city":"Washington, D.C."}`+"\n", 2); !strings.HasSuffix(out, want) {
+			t.Errorf("got\n%swant\n%s", out, want)
 		}
 	})
 }

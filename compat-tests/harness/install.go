@@ -192,6 +192,12 @@ func Java(version, bootstrap string) (Client, error) {
 // PythonBin is the interpreter of an environment with confluent-kafka.
 func PythonBin() (string, error) { return pythonWith("python", "requirements.txt") }
 
+// DuckDBDirectory has the program duckdb, which its makers publish on PyPI.
+func DuckDBDirectory() (string, error) {
+	python, err := pythonWith("duckdb", "duckdb-requirements.txt")
+	return filepath.Dir(python), err
+}
+
 // pythonWith is the interpreter of an environment with what a file in python/ lists.
 func pythonWith(name, list string) (string, error) {
 	requirements := source("python", list)

@@ -41,23 +41,27 @@ func (f formatted) Header(name string) (value string) {
 
 // Field is empty unless the value is JSON with that field. A path such as customer.name leads into nested objects.
 func (f formatted) Field(path string) string {
-	text, _ := jsonField(shown(f.record.Value), path)
-	return text
+	return fieldText(rawField(shown(f.record.Value), path))
 }
 
-// jsonField returns a string without its quotes, and any other value as it is written, so that numbers keep their digits.
-func jsonField(value json.RawMessage, path string) (text string, found bool) {
+// rawField returns nil unless the value is JSON with that field.
+func rawField(value json.RawMessage, path string) json.RawMessage {
 	for name := range strings.SplitSeq(path, ".") {
 		var fields map[string]json.RawMessage
-		if json.Unmarshal(value, &fields) != nil || fields[name] == nil {
-			return "", false
+		if json.Unmarshal(value, &fields) != nil {
+			return nil
 		}
 		value = fields[name]
 	}
-	if value[0] != '"' || json.Unmarshal(value, &text) != nil {
-		text = string(value)
+	return value
+}
+
+// fieldText returns a string without its quotes, and any other value as it is written, so that numbers keep their digits.
+func fieldText(field json.RawMessage) (text string) {
+	if len(field) == 0 || field[0] != '"' || json.Unmarshal(field, &text) != nil {
+		return string(field)
 	}
-	return text, true
+	return text
 }
 
 // recordTime prints as in -o json, and keeps the methods of a time, such as UnixMilli.

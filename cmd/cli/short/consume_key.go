@@ -81,7 +81,7 @@ func keyBytes(typed, format string) (key []byte, err error) {
 		return nil, fmt.Errorf("--key-format %s: the format is text, long, int or hex", format)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--key %q is not valid in the format %s", typed, format)
+		return nil, fmt.Errorf("the key %q is not valid in the format %s", typed, format)
 	}
 	return key, nil
 }

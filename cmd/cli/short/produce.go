@@ -28,13 +28,16 @@ func newProduce(f *flags) *cobra.Command {
 		Short: "Produce records from the arguments, or from standard input",
 		Example: `  gregor produce orders 'one coffee' 'two teas'
   gregor produce orders -k : < orders.txt             # lines are KEY:VALUE
+  gregor produce orders --with-key ada 'one coffee'
+  gregor produce orders --key-field id < values.jsonl
+  gregor produce customers --tombstone ada bob        # in each partition that has the key
   gregor produce orders --input json < orders.jsonl   # what consume -o json prints
   gregor produce payments --encode '{"total":12.5}'   # with the schema of payments-value
   gregor produce payments --input json --copy-schemas-from dev < payments.jsonl`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.topic = args[0]
-			if err := cmp.Or(p.checkFlags(), p.allowed.check(), p.parseHeaders(headers)); err != nil {
+			if err := cmp.Or(p.keys.parse(cmd), p.checkFlags(), p.allowed.check(), p.parseHeaders(headers)); err != nil {
 				return err
 			}
 			props, err := f.properties()
@@ -58,7 +61,7 @@ func newProduce(f *flags) *cobra.Command {
 			return p.run(cmd.Context(), props, args[1:], cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVarP(&p.separator, "key", "k", "", "what stands between key and value; without it there is no key")
+	p.keys.addTo(cmd)
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "a header of all records, as key=value; may be repeated")
 	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1, "the partition; -1 lets the key decide")
 	cmd.Flags().StringVar(&partitioner, "partitioner", "", "how a key decides its partition: "+cli.Partitioners)
@@ -77,16 +80,19 @@ func newProduce(f *flags) *cobra.Command {
 // producer takes records from an input, prepares them as the flags say, and passes them to a delivery.
 type producer struct {
 	*flags
-	topic, format, separator               string
+	topic, format                          string
 	partition                              int32
 	keepPartitions, includeAborted, dryRun bool
 	headers                                []recordjson.Header
 	schemas                                *schemaFlags
+	keys                                   keyFlags
 	serializer                             *serializer
 	partitioner                            cli.Partitioner
 	allowed                                allowed
 
 	order orderCheck
+	// tombstones is nil unless the command has to find the partitions of keys.
+	tombstones *tombstones
 	// partitions is how many the topic has, or 0 until that matters.
 	partitions int32
 	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
@@ -99,8 +105,8 @@ func (p *producer) checkFlags() error {
 	switch {
 	case p.format != "lines" && !p.readsRecords():
 		return fmt.Errorf("--input %s: the format is lines or json; to read a file, add < FILE", p.format)
-	case p.readsRecords() && p.separator != "":
-		return errors.New("-k does not go with --input json, whose records have the field key")
+	case p.readsRecords() && p.keys.makesKeys():
+		return errors.New("-k, --with-key, --key-field and --tombstone do not go with --input json, whose records have the field key")
 	case !p.readsRecords() && (p.keepPartitions || p.includeAborted):
 		return errors.New("--keep-partitions and --include-aborted need --input json")
 	case p.schemas.copyFrom == "" && p.owner.Flags().Changed("copy-schemas-from"):
@@ -138,12 +144,16 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	if p.output == "json" {
 		to.echo = out
 	}
-	if !p.dryRun {
-		if err := to.open(ctx, p.flags, props, p.partition >= 0 || p.keepPartitions); err != nil {
-			return err
-		}
-		defer to.producer.Close()
+	if p.keys.tombstone && p.partition < 0 {
+		p.tombstones = &tombstones{byKey: map[string]*tombstone{}}
+	} else if err := p.openDelivery(ctx, props, to); err != nil {
+		return err
 	}
+	defer func() {
+		if to.producer != nil {
+			to.producer.Close()
+		}
+	}()
 	typed, stopProgress := len(values) == 0 && p.session.Interactive(), func() {}
 	if typed {
 		p.prompt()
@@ -151,9 +161,11 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 		stopProgress = to.progress.show(p.session.Err, to.verb())
 	}
 	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, int(limit)), to) })
-	err = withFileHint(err, values)
+	if err = withFileHint(err, values); err == nil && p.tombstones != nil {
+		err = p.sendTombstones(ctx, props, to)
+	}
 	if ctx.Err() != nil {
-		if err = errors.New("interrupted before the end of the input"); typed {
+		if err = errors.New("interrupted before the end of the input"); typed && p.tombstones == nil {
 			err = nil // that is how one ends it
 		}
 	}
@@ -166,7 +178,18 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	return to.summarize(p.session.Err, err)
 }
 
+func (p *producer) openDelivery(ctx context.Context, props cli.Properties, to *delivery) error {
+	if p.dryRun {
+		return nil
+	}
+	return to.open(ctx, p.flags, props, p.partition >= 0 || p.keepPartitions || p.keys.tombstone)
+}
+
 func (p *producer) prompt() {
+	if p.keys.tombstone {
+		fmt.Fprintf(p.session.Err, "Each line is a key to delete from %s. Ctrl-D ends.\n", p.topic)
+		return
+	}
 	fmt.Fprintf(p.session.Err, "Each line becomes a record of %s. Ctrl-D ends.\n", p.topic)
 	if encoder := p.serializer.encoders[schemas.Value]; encoder != nil {
 		fmt.Fprintf(p.session.Err, "A value of %s looks like this: %s\n", encoder.Name, encoder.Example())
@@ -188,6 +211,7 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 			return fmt.Errorf("%w; -X max.request.size raises the limit", err)
 		case err != nil:
 			return err
+		case p.keys.tombstone && len(r.Value.Bytes) == 0 && in.Line() > 0: // an empty line
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
@@ -200,9 +224,16 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 }
 
 func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, line int) error {
+	if err := p.keys.apply(r); err != nil {
+		return err
+	}
 	named, key := r.Partition, r.Key.Bytes
 	if err := p.prepare(ctx, r); err != nil {
 		return err
+	}
+	if p.tombstones != nil {
+		p.tombstones.add(r, line)
+		return nil
 	}
 	if hasNewID := key != nil && !bytes.Equal(key, r.Key.Bytes); hasNewID || !p.readsRecords() {
 		named = -1 // no partition has this key yet, or the input names none

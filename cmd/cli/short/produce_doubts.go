@@ -23,11 +23,13 @@ const (
 	replacedBytes  doubt = "replaced-bytes"
 	missingValues  doubt = "missing-values"
 	plainValues    doubt = "plain-values"
+	unknownKeys    doubt = "unknown-keys"
 	foreignIDs     doubt = "foreign-ids"
 )
 
 var doubts = []string{
-	string(expiredRecords), string(fallingOffsets), string(movedKeys), string(replacedBytes), string(missingValues), string(plainValues), string(foreignIDs),
+	string(expiredRecords), string(fallingOffsets), string(movedKeys), string(replacedBytes), string(missingValues),
+	string(plainValues), string(foreignIDs), string(unknownKeys),
 }
 
 // allowed has the values of --allow.
@@ -114,23 +116,28 @@ func (p *producer) checkPartition(ctx context.Context, to *delivery, r *recordjs
 	if to.producer == nil || r.Partition >= 0 || named < 0 || r.Key.Bytes == nil || r.Topic != "" && r.Topic != p.topic || p.allowed.has(movedKeys) {
 		return nil
 	}
-	count, err := p.partitionCount(ctx, to)
-	if err != nil {
+	if hashed, err := p.partitionOf(ctx, to, r.Key.Bytes); err != nil || hashed == named {
 		return err
-	}
-	if hashed, ok := p.partitioner.Of(r.Key.Bytes, count); ok && hashed == named {
-		return nil
 	}
 	return p.allowed.reject(movedKeys, fmt.Errorf(
 		"partition: the key would leave partition %d, where its earlier records would stay, even after a tombstone; "+
 			"add --keep-partitions, or the --partitioner of the topic's producers", named))
 }
 
-func (p *producer) partitionCount(ctx context.Context, to *delivery) (_ int32, err error) {
+// partitionOf returns -1 in a dry run, and if the key does not decide the partition.
+func (p *producer) partitionOf(ctx context.Context, to *delivery, key []byte) (_ int32, err error) {
+	if to.producer == nil {
+		return -1, nil
+	}
 	if p.partitions == 0 {
 		ctx, cancel := context.WithTimeout(ctx, p.timeout)
 		defer cancel()
-		p.partitions, err = to.producer.Partitions(ctx)
+		if p.partitions, err = to.producer.Partitions(ctx); err != nil {
+			return -1, cli.Refused(err)
+		}
 	}
-	return p.partitions, cli.Refused(err)
+	if hashed, ok := p.partitioner.Of(key, p.partitions); ok {
+		return hashed, nil
+	}
+	return -1, nil
 }

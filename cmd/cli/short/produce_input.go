@@ -34,12 +34,12 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():
 		return recordjson.NewReader(in, jsonExpansion*limit)
-	case encoder != nil && p.separator == "":
+	case encoder != nil && p.keys.separator == "" && !p.keys.tombstone:
 		return valueInput{recordjson.NewReader(in, jsonExpansion*limit), encoder.TakesArrays()}
 	case len(arguments) > 0:
-		return &argumentInput{arguments, p.separator}
+		return &argumentInput{arguments, p.keys.separator}
 	}
-	return &lineInput{lines: cli.NewLines(in, limit), separator: p.separator}
+	return &lineInput{lines: cli.NewLines(in, limit), separator: p.keys.separator}
 }
 
 // withFileHint explains the error of an argument that is a file's name in place of a value.

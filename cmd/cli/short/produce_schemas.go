@@ -47,8 +47,13 @@ func (p *producer) openSerializer(ctx context.Context) (_ *serializer, err error
 			return s, err
 		}
 	}
-	s.encoders, err = f.encoders(ctx, openTarget, p.topic, !f.rawKeys && (p.readsRecords() || p.separator != ""))
+	s.encoders, err = f.encoders(ctx, openTarget, p.topic, p.hasTextKeys())
 	return s, err
+}
+
+// hasTextKeys says that the records have keys which a schema may encode.
+func (p *producer) hasTextKeys() bool {
+	return !p.schemas.rawKeys && p.keys.format == "text" && (p.readsRecords() || p.keys.makesKeys())
 }
 
 func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.Registry, error)) (*schemas.Copier, error) {
@@ -141,7 +146,7 @@ func (s *schemaFlags) encoders(ctx context.Context, registry func() (*schemas.Re
 		named, isKey := p.subject+p.version+p.message != "", p.part == schemas.Key
 		switch {
 		case isKey && !hasKeys && named:
-			return nil, errors.New("the records have no keys to encode; add -k or --input json")
+			return nil, errors.New("the records have no keys to encode; add -k, --with-key, --key-field or --input json, and leave out --key-format")
 		case isKey && !hasKeys:
 		case messages[p.part] != nil && p.subject+p.version != "":
 			return nil, fmt.Errorf("the %ss are encoded either with --proto or with a subject", p.part)

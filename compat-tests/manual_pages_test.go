@@ -69,7 +69,7 @@ func TestTaskPages(t *testing.T) {
 		`retention\.ms .*259200000`,
 		`billing +invoices +0 +3 +5 +2 `,
 		`\ninvoices +0 +3 +0\n`,
-		`billing +invoices +0 +1\b`,
+		`\ninvoices +0 +0 +1\n`,
 		`alice .*consumer_byte_rate +2\.0 MB/s`,
 		`\n1 +localhost +` + port,
 	} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -176,6 +177,7 @@ func TestTopicRulesLimitNewTopics(t *testing.T) {
 		c.allows(member.PollFetches(t.Context()).Err())
 		c.allows(member.CommitUncommittedOffsets(t.Context()))
 		c.allows(c.create("_schemas", -1, map[string]*string{"cleanup.policy": new("compact")}))
+		synctest.Wait() // until the topic has a leader, it is protected as if it had schemas
 		c.rejects(c.delete("_schemas"), "topic.rule.ledger")
 	})
 }

@@ -3,9 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -100,10 +98,7 @@ func (p *Producer) readSettings(ctx context.Context) {
 	if limit, err := settings.Number("max.message.bytes", -1); err == nil && limit >= 0 {
 		p.batch.Store(int32(min(int64(p.largestBatch), limit)))
 	}
-	expires := strings.Contains(settings["cleanup.policy"], "delete") && settings["message.timestamp.type"] != "LogAppendTime"
-	if ms, err := settings.Number("retention.ms", -1); err == nil && expires && ms > 0 && ms < math.MaxInt64/int64(time.Millisecond) {
-		p.retention = time.Duration(ms) * time.Millisecond
-	}
+	p.retention = TopicSettings(settings).TimestampRetention()
 }
 
 // Retention is the age of a timestamp from which the topic may delete its record. It is 0 if there is no such age, or if it is unknown.

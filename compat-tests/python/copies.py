@@ -118,7 +118,8 @@ def play(topic, language, key_language):
         other.serialize(target_registry, other.datum(), SerializationContext(chance.choice([copy, "other"]), VALUE, []))
     key_version, versions = Version(key_language) if key_language else Binary(), [Version(language) for _ in range(chance.randint(1, 3))]
     keys, key_in_header, written = [key_version.datum() for _ in range(6)], chance.random() < 0.3, []
-    producer = Producer({"bootstrap.servers": source, "enable.idempotence": True, "partitioner": chance.choice(["consistent_random", "murmur2_random"]),
+    partitioner = chance.choice(["consistent_random", "murmur2_random"])
+    producer = Producer({"bootstrap.servers": source, "enable.idempotence": True, "partitioner": partitioner,
                          "compression.type": chance.choice(["none", "gzip", "snappy", "lz4", "zstd"])})
     producer.list_topics(topic, 60)
     for index in range(20):
@@ -130,8 +131,12 @@ def play(topic, language, key_language):
         producer.produce(topic, value, key, headers=headers, timestamp=int(time.time() * 1000) - chance.randrange(10**8))
         written.append((key_version, version))
     assert producer.flush(60) == 0
-    subprocess.run([gregor, "copy", topic, copy, "-b", source, "--registry", source_url, "--target-brokers", target, "--target-registry", target_url,
-                    *([] if key_language else ["--schemas", "value"])], check=True)
+    command = [gregor, "copy", topic, copy, "-b", source, "--registry", source_url, "--target-brokers", target, "--target-registry", target_url,
+               *([] if key_language else ["--schemas", "value"])]
+    first = subprocess.run(command, stderr=subprocess.PIPE, text=True, check=False)
+    if first.returncode:  # one partition, or six keys, may not show the partitioner
+        assert "several partitioners fit" in first.stderr, first.stderr
+        subprocess.run([*command, "--partitioner", partitioner], check=True)
     want, got = read(source, source_url, topic, partitions, written), read(target, target_url, copy, new_partitions, written)
     assert got == want, f"{topic}: got {got}, want {want}"
 

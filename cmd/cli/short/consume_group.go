@@ -108,6 +108,9 @@ func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []st
 	if ends != nil {
 		opts = append(opts, kgo.KeepControlRecords())
 	}
+	if c.holdsPartitions {
+		opts = append(opts, kgo.BlockRebalanceOnPoll())
+	}
 	r, err := cli.NewReader(props, c.dial(ctx, props), nil, opts...)
 	if err != nil {
 		return err

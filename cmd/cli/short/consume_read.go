@@ -40,6 +40,9 @@ type reading struct {
 	// largestPoll is 0, or limits the records between two calls of flush.
 	largestPoll int
 
+	// holdsPartitions delays a rebalance until the records of a poll are flushed, so that the next member repeats none.
+	holdsPartitions bool
+
 	// search is nil without --key.
 	search *keySearch
 	// progress has the records that the sink adds, and those that the search leaves out.
@@ -142,8 +145,8 @@ const silence = 3 * time.Second
 // read delivers records until there are enough, or until all partitions are at their ends.
 func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPartition]int64) error {
 	last := time.Now() // when records came last, or the member its partitions
-	for c.most != 0 && (ends == nil || len(ends) > 0) {
-		joining := c.joining != nil && c.joining.Err() == nil
+	for c.most != 0 && (ends == nil || len(ends) > 0 || c.isJoining()) {
+		joining := c.isJoining()
 		waiting, cancel := c.pollContext(ctx, joining)
 		records, err := r.Poll(waiting, c.pollSize())
 		over := done(waiting)
@@ -180,6 +183,8 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPar
 	}
 	return nil
 }
+
+func (c *reading) isJoining() bool { return c.joining != nil && c.joining.Err() == nil }
 
 // interrupted is nil for a reader that follows, because that is how one ends it.
 func (c *reading) interrupted() error {

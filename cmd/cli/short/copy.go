@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,7 @@ import (
 )
 
 func newCopy(f *flags) *cobra.Command {
-	c := &copying{reading: reading{flags: f}, lost: map[int32]int64{}}
+	c := &copying{reading: reading{flags: f, holdsPartitions: true}, lost: map[int32][]lostRecord{}}
 	c.sink = c
 	var headers []string
 	cmd := &cobra.Command{
@@ -50,7 +51,7 @@ func newCopy(f *flags) *cobra.Command {
 	cmd.Flags().BoolVar(&c.newTimestamps, "new-timestamps", false, "give each record the time of the copy")
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "add a header to all records, as key=value; may be repeated")
 	cmd.Flags().StringArrayVar(&c.dropped, "drop-header", nil, "remove the headers with this key; may be repeated")
-	cmd.Flags().StringVarP(&c.compression, "compression", "z", "", "none, gzip, snappy, lz4 or zstd; by default that of the first record")
+	cmd.Flags().StringVarP(&c.compression, "compression", "z", "", "none, gzip, snappy, lz4 or zstd; by default that of the source")
 	cmd.Flags().StringSliceVar((*[]string)(&c.allowed), "allow", nil, "copy what the command would reject: "+strings.Join(copyDoubts, ", "))
 	cmd.Flags().Lookup("allow").DefValue = "" // the help would show []
 	return cmd
@@ -72,10 +73,15 @@ type copying struct {
 
 	// delivery is opened by the first record.
 	delivery delivery
-	// lost has the lowest offset of each source partition that the target has not taken. The delivery writes it until it is flushed.
-	lost map[int32]int64
-	// polled is zero until timeOfPoll is called for a poll.
-	polled time.Time
+	// lost has the records of each source partition that the target has not taken. The delivery writes it until it is flushed.
+	lost map[int32][]lostRecord
+	// lossesAreFinal says that the delivery was flushed after its failure.
+	lossesAreFinal bool
+	// isPlain says that the delivery does not compress only because no record was compressed yet.
+	isPlain bool
+	began   time.Time
+	// retention is the age from which a record would not last in the target, or 0.
+	retention time.Duration
 	// record is reused.
 	record recordjson.Record
 }
@@ -122,20 +128,14 @@ func (c *copying) prepare(cmd *cobra.Command) (err error) {
 }
 
 func (c *copying) run(ctx context.Context) error {
+	c.began = time.Now()
 	starts, ends, err := c.plan(ctx)
 	if err != nil {
 		return err
 	}
 	c.delivery.topic, c.delivery.noteLoss = c.target.topic, c.noteLoss
 	stopProgress := c.progress.show(c.session.Err, "read")
-	switch {
-	case c.group == "":
-		err = c.between(ctx, maps.Clone(c.source.props), starts, ends)
-	case c.follow:
-		err = c.inGroup(ctx, c.source.props, []string{c.source.topic}, nil)
-	case len(ends) > 0:
-		err = c.inGroup(ctx, c.source.props, []string{c.source.topic}, ends)
-	}
+	err = c.readSource(ctx, starts, ends)
 	if errors.Is(err, errNotDelivered) {
 		err = nil // the delivery has the cause
 	}
@@ -149,7 +149,33 @@ func (c *copying) run(ctx context.Context) error {
 		return err
 	}
 	defer c.delivery.producer.Close()
-	return c.delivery.summarize(c.session.Err, err)
+	if err = c.delivery.summarize(c.session.Err, err); err != nil && c.group != "" && c.lossesAreFinal {
+		return c.adviseSkip(err)
+	}
+	return err
+}
+
+func (c *copying) readSource(ctx context.Context, starts, ends map[cli.TopicPartition]int64) (err error) {
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	if c.follow {
+		watchers.Go(func() { c.source.watchPartitions(ctx, stop) })
+		watchers.Go(func() { c.target.watchPartitions(ctx, stop) })
+	}
+	switch {
+	case c.group == "":
+		err = c.between(ctx, maps.Clone(c.source.props), starts, ends)
+	case c.follow:
+		err = c.inGroup(ctx, c.source.props, []string{c.source.topic}, nil)
+	default: // also without new records, because Apache Kafka expires the offsets of a group that nobody joins
+		err = c.inGroup(ctx, c.source.props, []string{c.source.topic}, ends)
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, errGrown) {
+		return cause
+	}
+	return err
 }
 
 var errNotDelivered = errors.New("the target has not taken a record")
@@ -161,7 +187,7 @@ func (c *copying) take(ctx context.Context, from *kgo.Record) error {
 	if c.delivery.hasFailed() {
 		return errNotDelivered
 	}
-	if c.delivery.producer == nil {
+	if c.delivery.producer == nil || c.isPlain && from.Attrs.CompressionType() != 0 {
 		if err := c.openDelivery(ctx, from); err != nil {
 			return fmt.Errorf("the target: %w", err)
 		}
@@ -182,25 +208,29 @@ func (c *copying) locate(at origin, err error) error {
 	return fmt.Errorf("offset %d of %s-%d: %w", at.line, c.source.topic, at.partition, err)
 }
 
-func (c *copying) noteLoss(at origin, err error) error {
-	if first, ok := c.lost[at.partition]; !ok || int64(at.line) < first {
-		c.lost[at.partition] = int64(at.line)
-	}
-	return c.locate(at, err)
-}
-
-// openDelivery compresses as the source does, so that the copy takes about the same space.
+// openDelivery compresses as the source does, so that the copy takes about the same space. librdkafka leaves a batch plain if compression
+// gains nothing, so the first compressed record replaces a plain delivery.
 func (c *copying) openDelivery(ctx context.Context, first *kgo.Record) error {
+	if err := c.delivery.flush(ctx); err != nil {
+		return err
+	}
+	if c.delivery.hasFailed() {
+		return errNotDelivered
+	}
 	props, codecs := maps.Clone(c.target.props), map[uint8]string{1: "gzip", 2: "snappy", 3: "lz4", 4: "zstd"}
 	props["compression.type"] = cmp.Or(props["compression.type"], codecs[first.Attrs.CompressionType()])
+	c.isPlain = props["compression.type"] == ""
 	props["linger.ms"] = cmp.Or(props["linger.ms"], "50")
 	props["max.request.size"] = cmp.Or(props["max.request.size"], strconv.Itoa(largestCopiedRecord))
 	if c.given("timeout") { // otherwise records outlast the restart of a broker
 		props["delivery.timeout.ms"] = strconv.FormatInt(c.timeout.Milliseconds(), 10)
 	}
+	previous := c.delivery.producer
 	err := c.delivery.open(ctx, c.target.flags, props, true)
 	if err != nil {
-		c.delivery.producer = nil
+		c.delivery.producer = previous
+	} else if previous != nil {
+		previous.Close()
 	}
 	return err
 }
@@ -215,7 +245,7 @@ func (c *copying) convert(ctx context.Context, from *kgo.Record) (*kgo.Record, e
 	if c.newTimestamps {
 		r.Time = time.Time{}
 	}
-	if err := c.check(ctx, r); err != nil {
+	if err := c.check(r); err != nil {
 		return nil, err
 	}
 	if c.search != nil {
@@ -240,7 +270,6 @@ func detach(r *recordjson.Record) {
 
 // flush lets a group commit each partition up to the first record that the target has not acknowledged.
 func (c *copying) flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
-	c.polled = time.Time{}
 	if c.group == "" && !c.follow {
 		return nil, nil // the next poll overlaps with the writes
 	}
@@ -248,9 +277,14 @@ func (c *copying) flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Reco
 		return nil, err
 	}
 	if c.delivery.hasFailed() {
+		if err := c.resendValid(ctx); err != nil {
+			return nil, err
+		}
+		c.lossesAreFinal = true
+		losses := c.firstLosses()
 		return slices.DeleteFunc(records, func(r *kgo.Record) bool {
-			first, ok := c.lost[r.Partition]
-			return ok && r.Offset >= first
+			first, ok := losses[r.Partition]
+			return ok && r.Offset >= first.offset
 		}), errNotDelivered
 	}
 	return records, nil

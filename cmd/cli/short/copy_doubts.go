@@ -1,21 +1,22 @@
 package short
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
 )
 
-const openTransactions doubt = "open-transactions"
+const (
+	openTransactions doubt = "open-transactions"
+	sameTopic        doubt = "same-topic"
+)
 
-var copyDoubts = []string{string(expiredRecords), string(missingValues), string(openTransactions)}
+var copyDoubts = []string{string(expiredRecords), string(missingValues), string(openTransactions), string(sameTopic)}
 
 // check rejects a record whose copy would not last, or would not mean the same.
-func (c *copying) check(ctx context.Context, r *recordjson.Record) error {
+func (c *copying) check(r *recordjson.Record) error {
 	if year := r.Time.UTC().Year(); !r.Time.IsZero() && (year < firstYear || year > lastYear) {
 		return fmt.Errorf("time: the year %d is not between %d and %d; add --new-timestamps", year, firstYear, lastYear)
 	}
@@ -25,15 +26,7 @@ func (c *copying) check(ctx context.Context, r *recordjson.Record) error {
 			return err
 		}
 	}
-	return c.delivery.checkAge(ctx, r.Time, c.timeOfPoll, c.allowed, "raise retention.ms, leave the record out with --from, or add --new-timestamps")
-}
-
-// timeOfPoll asks the clock once for each poll, which saves some percent of the CPU time with small records.
-func (c *copying) timeOfPoll() time.Time {
-	if c.polled.IsZero() {
-		c.polled = time.Now()
-	}
-	return c.polled
+	return c.checkAge(r.Time)
 }
 
 // isEmptyDeadLetter says that a share group has written a record without the key and the value of the original.

@@ -80,7 +80,7 @@ func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool)
 		}
 	}
 	if from.Partition >= p.source.partitions {
-		return nil, fmt.Errorf("%s has got more partitions, which moves its keys; start the copy again", p.source.topic)
+		return nil, fmt.Errorf("%s %w", p.source.topic, errGrown)
 	}
 	// If no hash explains the source, no hash is better for a key with a new id.
 	if p.keepsKeys && (!keyChanges || len(p.inSource.partitioners) == 0) {
@@ -96,11 +96,31 @@ func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool)
 			"and could end with an older value in the copy\n%s", p.source.topic, placementHint)
 	}
 	if p.found == nil {
-		p.found = &p.inTarget.partitioners[max(p.common(), 0)]
-		if p.target.partitions > 1 {
-			fmt.Fprintf(p.target.flags.session.Err, "the keys are placed by the partitioner %s\n", p.found.name)
-		}
+		return p.choose(from, keyChanges)
 	}
+	return p.found, nil
+}
+
+// choose takes the target's partitioner, or among several the one that also explains the source. It returns nil as long as all of them
+// leave the record in its partition.
+func (p *placement) choose(from *kgo.Record, keyChanges bool) (*namedPartitioner, error) {
+	candidates := p.common()
+	if len(candidates) > 1 && !keyChanges && p.source.partitions == p.target.partitions {
+		p.inTarget.compare(from)
+		return nil, nil
+	}
+	if len(candidates) == 0 {
+		candidates = p.inTarget.partitioners
+	}
+	if p.target.partitions > 1 {
+		if len(candidates) > 1 {
+			return nil, fmt.Errorf("several partitioners fit the keys of both topics, so it is unknown where this key belongs in %s\n"+
+				"Add the --partitioner of the target's producers: murmur2_random for Java, consistent_random for librdkafka, fnv1a_random for Sarama",
+				p.target.topic)
+		}
+		fmt.Fprintf(p.target.flags.session.Err, "the keys are placed by the partitioner %s\n", candidates[0].name)
+	}
+	p.found = &candidates[0]
 	return p.found, nil
 }
 
@@ -114,13 +134,13 @@ func (p *placement) sample(ctx context.Context) (err error) {
 		return err
 	}
 	areBothUnknown := len(p.inSource.partitioners)+len(p.inTarget.partitioners) == 0
-	p.keepsKeys = p.source.partitions == p.target.partitions && (!p.inTarget.hasKeys || p.common() >= 0 || areBothUnknown)
+	p.keepsKeys = p.source.partitions == p.target.partitions && (!p.inTarget.hasKeys || areBothUnknown)
 	return nil
 }
 
-// common is the index of the target's first partitioner that also explains the source, or -1.
-func (p *placement) common() int {
-	return slices.IndexFunc(p.inTarget.partitioners, func(ofTarget namedPartitioner) bool {
-		return slices.ContainsFunc(p.inSource.partitioners, func(ofSource namedPartitioner) bool { return ofSource.name == ofTarget.name })
+// common returns the target's partitioners that also explain the source.
+func (p *placement) common() []namedPartitioner {
+	return slices.DeleteFunc(slices.Clone(p.inTarget.partitioners), func(ofTarget namedPartitioner) bool {
+		return !slices.ContainsFunc(p.inSource.partitioners, func(ofSource namedPartitioner) bool { return ofSource.name == ofTarget.name })
 	})
 }

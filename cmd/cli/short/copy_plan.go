@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +30,9 @@ func (c *copying) plan(ctx context.Context) (starts, ends map[cli.TopicPartition
 	if err := c.prepareTarget(ctx, source); err != nil {
 		return nil, nil, fmt.Errorf("the target: %w", err)
 	}
+	if err := c.checkFirstRecords(ctx, source, starts, ends); err != nil {
+		return nil, nil, err
+	}
 	return starts, ends, c.placement.checkKept(maps.Keys(starts))
 }
 
@@ -52,20 +54,13 @@ func (c *copying) prepareTarget(ctx context.Context, source *cli.Admin) error {
 		}
 	case found.Err != nil:
 		return of(c.target.topic, found.Err)
-	case c.target.topic == c.source.topic && c.target.cluster == c.source.cluster && found.ID == c.source.detail.ID && c.to == "":
-		return errors.New("it is the source itself; name another topic or --target-cluster. To append a topic's records to it once, give an end, such as --to end")
+	case c.target.topic != c.source.topic || c.target.cluster != c.source.cluster || found.ID != c.source.detail.ID:
+	case c.follow:
+		return errors.New("it is the source itself, so a copy with -f would never end; name another topic or --target-cluster")
+	case !c.allowed.has(sameTopic):
+		return c.allowed.reject(sameTopic, errors.New("it is the source itself; name another topic or --target-cluster"))
 	}
-	if c.newTimestamps {
-		return nil
-	}
-	settings, err := c.target.settings(ctx, admin, "message.timestamp.type")
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return cli.Refused(err)
-	}
-	if slices.ContainsFunc(settings, func(s requests.Setting) bool { return s.Value != nil && *s.Value == "LogAppendTime" }) {
-		return fmt.Errorf("%s would replace the timestamps, because it has a delay or message.timestamp.type=LogAppendTime; add --new-timestamps", c.target.topic)
-	}
-	return nil
+	return c.checkTimestamps(ctx, source, admin)
 }
 
 // inheritedSettings decide which records a topic accepts and keeps.
@@ -73,16 +68,19 @@ var inheritedSettings = []string{
 	"cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
 }
 
-// createTarget gives the target the source's partitions, and those of inheritedSettings that somebody has set at the source.
+// createTarget gives the target the source's partitions, and those of inheritedSettings that somebody has set at the source, or that
+// would differ in the target.
 func (c *copying) createTarget(ctx context.Context, source, target *cli.Admin) error {
 	settings, err := c.source.settings(ctx, source, inheritedSettings...)
 	if err != nil {
-		return err
+		return fmt.Errorf("create it yourself, because the settings of the source cannot be read: %w", cli.Refused(err))
 	}
 	topic := requests.NewTopic{Topic: c.target.topic, NumPartitions: c.source.partitions, ReplicationFactor: -1}
 	described := text.Count(int64(topic.NumPartitions), "partition")
+	defaults := c.defaultsOf(ctx, target, topic)
 	for _, s := range settings {
-		if s.Source != kmsg.ConfigSourceDefaultConfig && s.Value != nil {
+		// A broker also calls a value a default that comes from log.retention.hours in its file.
+		if s.Value != nil && (s.Source != kmsg.ConfigSourceDefaultConfig || *s.Value != defaults[s.Name]) {
 			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: s.Name, Value: s.Value})
 			described += fmt.Sprintf(", %s=%s", s.Name, *s.Value)
 		}
@@ -97,4 +95,19 @@ func (c *copying) createTarget(ctx context.Context, source, target *cli.Admin) e
 	fmt.Fprintf(c.session.Err, "created %s with %s\n", c.target.topic, described)
 	c.target.partitions, c.target.isNew = topic.NumPartitions, true
 	return nil
+}
+
+// defaultsOf returns the settings that a new topic would have, or none if the cluster does not tell.
+func (c *copying) defaultsOf(ctx context.Context, target *cli.Admin, topic requests.NewTopic) cli.TopicSettings {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.ValidateOnly, req.Topics = int32(c.timeout.Milliseconds()), true, []requests.NewTopic{topic}
+	defaults := cli.TopicSettings{}
+	if resp, err := req.RequestWith(ctx, target); err == nil && len(resp.Topics) == 1 {
+		for _, s := range resp.Topics[0].Configs {
+			if s.Value != nil {
+				defaults[s.Name] = *s.Value
+			}
+		}
+	}
+	return defaults
 }

@@ -92,10 +92,14 @@ func TestCopySelectsAndChangesRecords(t *testing.T) {
 		{line: "copy t range --from 1700000000000", err: "if you mean a time"},
 		{line: "copy t range -p 1", err: "t has no partition 1"},
 		{line: "copy t t", err: "it is the source itself"},
+		{line: "copy t t --to 2", err: "it is the source itself"},
+		{line: "copy t t -f --allow same-topic", err: "would never end"},
 		{line: "copy missing range", err: "there is no topic missing"},
 		{line: "copy t stamped", err: "add --new-timestamps"},
 		{line: "copy t stamped --new-timestamps", says: "4 records"},
-		{line: "copy t brief", says: "0 records", err: "offset 0 of t-0: time: the record is of 2020"},
+		{line: "copy t brief", err: "t-0 has records that are older than the 60m"},
+		{line: "copy t brief --key a", says: "0 records", err: "offset 0 of t-0: time: the record is of 2020"},
+		{line: "copy t brief --from 1", says: "3 records"},
 		{line: "copy t brief --new-timestamps", says: "4 records"},
 		{line: "copy t brief --allow expired", says: "4 records"},
 		{line: "copy t new --allow unordered", err: "choose from expired"},
@@ -104,6 +108,7 @@ func TestCopySelectsAndChangesRecords(t *testing.T) {
 		{line: "copy t new -g replay", err: "-g creates none"},
 		{line: "copy t new --target-brokers=", err: "--target-brokers is empty"},
 		{line: "consume new", err: "there is no topic new"},
+		{line: "copy t t --allow same-topic", says: "4 records"},
 	}...)
 	if out := must(t, b.Addr(), "", "consume headers -o json"); !strings.Contains(out, `"headers":[{"key":"trace","value":"7"},{"key":"replayed","value":"yes"}]`) {
 		t.Error(out)
@@ -148,7 +153,7 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 		{"crc", 3, "fnv1a", "", "fnv1a"},
 		{"crc", 5, "", "--partitioner murmur2", "murmur2"},
 		{"single", 4, "consistent", "", "consistent"},
-		{"single", 4, "", "", "murmur2"},
+		{"single", 4, "", "--partitioner consistent", "consistent"},
 		{"grown", 4, "", "--partitioner murmur2", "murmur2"},
 	} {
 		target, model := fmt.Sprint("target", i), fmt.Sprint("model", i)
@@ -159,14 +164,25 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 			t.Errorf("%v: the keys are in %q, want %q", c, got, want)
 		}
 	}
+	// The latest records of the source have no keys, so they fit any hash.
+	fill("of-java", 3, "murmur2")
+	want := places("of-java")
+	for p := range 3 {
+		must(t, b.Addr(), strings.Repeat("v\n", 100), fmt.Sprint("produce crc -p ", p))
+	}
+	must(t, b.Addr(), "", "copy crc of-java --to -100")
+	if got := places("of-java"); !slices.Equal(got, want) {
+		t.Errorf("the keys are in %q, want %q", got, want)
+	}
 	fill("two", 2, "")
 	fill("mixed", 3, "murmur2")
 	must(t, b.Addr(), keys, "produce mixed -k : --partitioner fnv1a")
 	runRecordSteps(t, b, []recordStep{
+		{line: "copy single two", err: "several partitioners fit"},
 		{line: "copy grown two", err: "could end with an older value"},
-		{line: "copy crc mixed", says: "0 records", err: "it is unknown where this key belongs"},
+		{line: "copy crc mixed --to -100", says: "0 records", err: "it is unknown where this key belongs"},
 		{line: "copy crc two --keep-partitions", err: "two has no partition 2"},
-		{line: "copy crc mixed --keep-partitions", says: "40 records"},
+		{line: "copy crc mixed --to -100 --keep-partitions", says: "40 records"},
 	}...)
 }
 
@@ -193,6 +209,79 @@ func TestCopyCommitsOnlyWhatTheTargetHas(t *testing.T) {
 	must(t, b.Addr(), "d\ne\nf\n", "produce dead -p 1")
 	runRecordSteps(t, b, recordStep{line: line, says: "0 records written", err: "offset 4 of dead-1"})
 	wantPrinted(t, b.Addr(), "group lag replay", `dead +1 +4 +7 +3 `)
+}
+
+func TestCopyStopsAtTheRecordThatTheTargetRejects(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("dead", 1)
+	b.CreateTopic("state", 1, "cleanup.policy=compact")
+	const line = "copy dead state -g replay"
+	runRecordSteps(t, b, []recordStep{
+		{line: "produce dead -i json", in: `{"key":"a","value":"1"} {"key":"b","value":"2"} {"value":"no key"} {"key":"c","value":"3"}`},
+		{line: line, says: "2 records written", err: "gregor group reset replay -t dead -p 0 --to 3"},
+		{line: "group reset replay -t dead -p 0 --to 3", out: "TOPIC  PARTITION  OLD  NEW\ndead           0  2      3\n"},
+		{line: line, says: "1 record written"},
+		{line: "consume state", out: "1\n2\n3\n"},
+	}...)
+}
+
+// Apache Kafka expires the offsets of a group that nobody joins.
+func TestCopyJoinsItsGroupWithoutNewRecords(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("dead", 1)
+	b.CreateTopic("jobs", 1)
+	must(t, b.Addr(), "", "copy dead jobs -g replay")
+	wantPrinted(t, b.Addr(), "group list", `replay +Empty`)
+}
+
+func TestCopyKeepsRecordsAsLongAsTheSource(t *testing.T) {
+	t.Parallel()
+	source := brokertest.Start(t, brokertest.With("log.retention.hours", "168"))
+	target := brokertest.Start(t, brokertest.With("log.retention.hours", "24"))
+	source.CreateTopic("t", 1)
+	// Whole segments expire, so a topic has records that are older than its retention.
+	must(t, source.Addr(), `{"value":"0","time":"2020-01-01T00:00:00Z"} {"value":"1"}`, "produce t -i json --allow expired")
+	runRecordSteps(t, source, recordStep{line: "copy t t" + targetOptions(target), says: "created t with 1 partition, retention.ms=604800000\n2 records"})
+}
+
+func TestCopyCompressesIfTheFirstBatchIsPlain(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	must(t, b.Addr(), "", "produce t -z none a")
+	must(t, b.Addr(), "", "produce t -z zstd "+strings.Repeat("b", 5000))
+	must(t, b.Addr(), "", "copy t u")
+	reader := recordClient(t, b, kgo.ConsumeTopics("u"))
+	var copied []*kgo.Record
+	for len(copied) < 2 {
+		copied = append(copied, reader.PollFetches(t.Context()).Records()...)
+	}
+	if codec := copied[1].Attrs.CompressionType(); codec != 4 {
+		t.Errorf("the copy has the codec %d", codec)
+	}
+}
+
+func TestCopyThatFollowsStopsWhenPartitionsAreAdded(t *testing.T) {
+	t.Parallel()
+	for _, grown := range []string{"t", "u"} {
+		t.Run(grown, func(t *testing.T) {
+			t.Parallel()
+			b := brokertest.Start(t)
+			b.CreateTopic("u", 1)
+			must(t, b.Addr(), "", "produce t a")
+			ended := make(chan error)
+			go func() {
+				_, _, err := run(t, b.Addr(), "", "copy t u -f")
+				ended <- err
+			}()
+			must(t, b.Addr(), "", "consume u -f -n 1")
+			must(t, b.Addr(), "", "topic alter -p 2 "+grown)
+			if err := <-ended; !strings.Contains(fmt.Sprint(err), grown+" has got more partitions") {
+				t.Error(err)
+			}
+		})
+	}
 }
 
 func TestCopyThatFollowsCommitsWhenItIsEnded(t *testing.T) {
@@ -310,5 +399,19 @@ func TestCopyGivesRecordsTheTargetsSchemaIDs(t *testing.T) {
 		{line: "consume payments -d", out: payment + "\n"},
 		{line: "consume payments --format {{.Key}}", out: long + "\n"},
 		{line: "consume keyed -d -k", out: `{"id":8}` + "\tb\n"},
+	}...)
+}
+
+func TestCopyRejectsATargetWhoseSettingsAreHidden(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, brokertest.WithUser("admin", "secret"), brokertest.WithUser("app", "secret"), brokertest.WithACLs("admin"))
+	const login = " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.password=secret -X sasl.username="
+	for _, line := range []string{"topic create dead jobs", "produce dead a", "acl create app --consumer -t dead -g replay", "acl create app --producer -t jobs"} {
+		must(t, b.Addr(), "", line+login+"admin")
+	}
+	runRecordSteps(t, b, []recordStep{
+		{line: "copy dead jobs" + login + "app", err: "the settings of jobs cannot be read"},
+		{line: "copy dead jobs --new-timestamps" + login + "app", says: "1 record"},
+		{line: "copy dead jobs --allow expired" + login + "app", says: "1 record"},
 	}...)
 }

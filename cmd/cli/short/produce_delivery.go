@@ -27,7 +27,7 @@ type delivery struct {
 	// namesLines adds the line of the input to a broker's error.
 	namesLines bool
 	// noteLoss may be nil. It is told of each record that is not written, and adds the origin to the error.
-	noteLoss func(origin, error) error
+	noteLoss func(*kgo.Record, origin, error) error
 	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
 	partitions int32
 	progress   recordProgress
@@ -91,9 +91,9 @@ func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 		if errors.Is(err, kgo.ErrRecordTimeout) || outcome.Of(err) == outcome.Unknown {
 			d.unconfirmed++
 		}
-		if err = cli.Refused(err); d.noteLoss != nil {
-			err = d.noteLoss(from, err)
-		} else if d.namesLines || isCause {
+		if d.noteLoss != nil {
+			err = d.noteLoss(r, from, err)
+		} else if err = cli.Refused(err); d.namesLines || isCause {
 			err = atLine(from.line, err)
 		}
 		if isCause && !d.namesCause {

@@ -93,21 +93,21 @@ func (o orderCheck) follows(r *recordjson.Record) (previous int64, falls bool) {
 }
 
 func (p *producer) checkAge(ctx context.Context, to *delivery, timestamp time.Time) error {
-	return to.checkAge(ctx, timestamp, time.Now, p.allowed, "raise retention.ms, or remove the field time, in which a number counts milliseconds")
+	if to.producer == nil || timestamp.IsZero() {
+		return nil
+	}
+	const advice = "raise retention.ms, or remove the field time, in which a number counts milliseconds"
+	return p.allowed.checkAge(to.topic, to.producer.Retention(ctx), timestamp, time.Now(), advice)
 }
 
 // checkAge rejects a record that the topic's retention may delete at its next check.
-func (d *delivery) checkAge(ctx context.Context, timestamp time.Time, now func() time.Time, allowed allowed, advice string) error {
-	if d.producer == nil || timestamp.IsZero() || timestamp.UnixMilli() < 0 || allowed.has(expiredRecords) {
+func (a allowed) checkAge(topic string, retention time.Duration, timestamp, now time.Time, advice string) error {
+	if retention <= 0 || timestamp.IsZero() || timestamp.UnixMilli() < 0 || now.Sub(timestamp) <= retention || a.has(expiredRecords) {
 		return nil
 	}
-	retention := d.producer.Retention(ctx)
-	if retention <= 0 || now().Sub(timestamp) <= retention {
-		return nil
-	}
-	return allowed.reject(expiredRecords, fmt.Errorf(
+	return a.reject(expiredRecords, fmt.Errorf(
 		"time: the record is of %s, but %s keeps records for %s, so the broker may delete it within minutes; %s",
-		timestamp.UTC().Format(time.RFC3339), d.topic, roughAge(retention.Milliseconds()), advice))
+		timestamp.UTC().Format(time.RFC3339), topic, roughAge(retention.Milliseconds()), advice))
 }
 
 // checkPartition rejects a key that would leave the partition that the input names for this topic. A partition of another topic says

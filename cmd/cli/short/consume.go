@@ -95,7 +95,9 @@ func (c *consumer) preparePrinter(cmd *cobra.Command, props cli.Properties) (err
 		p.optional = !c.decode && !p.json && len(c.schemas.protoFiles) == 0 && isTerminal(out)
 	}
 	if p.decoder, err = c.schemas.decoder(cmd.Context(), c.decode || p.optional); p.decoder != nil {
-		p.decoder.Undecoded = p.warnUndecoded
+		if p.decoder.Undecoded = p.warnUndecoded; props["group.id"] != "" && !p.optional {
+			p.decoder.Undecoded = p.rejectUndecoded
+		}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package short
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type printer struct {
 	decoder   *schemas.Decoder
 	optional  bool
 	undecoded int64
+	// rejected is set in a group, which must not commit a record that the next program did not get as it asked.
+	rejected error
 
 	// record and line are reused for each record.
 	record recordjson.Record
@@ -84,7 +87,12 @@ func (p *printer) decode(ctx context.Context, r *recordjson.Record) error {
 		fmt.Fprintf(p.warnings, "warning: records seem to have a schema, but are not decoded: %v\n", err)
 		p.decoder, err = nil, nil
 	}
-	return err
+	return cmp.Or(err, p.rejected)
+}
+
+func (p *printer) rejectUndecoded(r *recordjson.Record, part schemas.Part, why error) {
+	p.rejected = fmt.Errorf("the %s at offset %d of %s-%d cannot be decoded: %w\nTo take this record as it is, run the command with --decode=false -n 1",
+		part, r.Offset, r.Topic, r.Partition, why)
 }
 
 // maxWarnings is how many keys and values that cannot be decoded get a warning of their own.

@@ -59,6 +59,8 @@ func TestRecordsWithSchemas(t *testing.T) {
 		{line: "produce a -e -i json", in: `{"key":"gone","value":null}`},
 		{line: "produce a", in: "plain\n\x00\x00\x00\x00\x63?\n"},
 		{line: "consume a -k -d", out: "\"42\"\t{\"id\":1}\n\t{\"id\":2,\"note\":\"\"}\n\"gone\"\t\n\tplain\n\t\x00\x00\x00\x00\x63?\n", says: "offset 4 of a-0 is not decoded: schema 99"},
+		{line: "consume a -d -g audit", out: "{\"id\":1}\n{\"id\":2,\"note\":\"\"}\n\nplain\n", err: "offset 4 of a-0 cannot be decoded"},
+		{line: "consume a --decode=false -g audit -n 1", out: "\x00\x00\x00\x00\x63?\n"},
 		{line: "produce j -e -k :", in: "k:{\"name\": 1}\nk:{}", err: "line 2: value: does not fit version 1 of j-value"},
 		{line: "consume j -k -d", out: "k\t{\"name\":1}\n"},
 		{line: `produce p --value-message Payment {"total":{"cents":5}}`},

@@ -29,22 +29,37 @@ func TestErasurePage(t *testing.T) {
 	blocks := fencedBlocks(t, "erasure.md", "sh")
 	prepare, erase := blocks[0], strings.Join(blocks[1:len(blocks)-2], "")
 	disks, bucket := commandsOf(t, "erasure.md", "Check the disks"), commandsOf(t, "erasure.md", "Check the bucket")
-	script := "mkdir bucket\n" + pageBroker("log.dirs=$PWD/logs", "remote.storage.url=file://$PWD/bucket", "remote.backup.enable=true",
+	// The key of accounts is in one partition under two schema ids, and in the other only under the earlier id.
+	prepare += `gregor topic create accounts -p 2 -c cleanup.policy=compact
+for version in 1 2; do
+  echo '{"type":"record","name":"K","doc":"'$version'","fields":[{"name":"email","type":"string"}]}' > key.avsc
+  gregor schema register accounts-key key.avsc
+  gregor produce accounts -p 0 -k '|' --key-subject accounts-key '{"email":"ada@example.com"}|Ada'
+done
+gregor produce accounts -p 1 -k '|' --key-subject accounts-key --key-version 1 '{"email":"ada@example.com"}|Ada' '{"email":"bob@example.com"}|Bob'
+`
+	registry := "localhost:" + harness.FreeStem() + "1"
+	script := "mkdir bucket\n" + pageBroker("schema.registry.address="+registry,
+		"log.dirs=$PWD/logs", "remote.storage.url=file://$PWD/bucket", "remote.backup.enable=true",
 		"log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=100",
 		"log.cleaner.backoff.ms=200", "log.cleaner.delete.retention.ms=1000") +
+		"export GREGOR_CLUSTERS_FILE=$PWD/clusters.json\ngregor cluster add page -b $GREGOR_BROKERS --registry http://" + registry + "\n" +
+		"unset GREGOR_BROKERS\nexport GREGOR_CLUSTER=page\n" +
 		"disks() {\n" + disks + "\n}\n" + prepare +
 		"gregor tier backup\n{ disks 2>/dev/null || true; } | sed 's/^/before: /'\n{\n" + bucket + "\n} | sed 's/^/bucket: /'\n" + erase +
 		// The journal's timer has no setting, and a clean shutdown removes the journal too.
 		"while [ -n \"$(disks 2>/dev/null | grep -v gregor.journal)\" ]; do sleep 0.2; done\n" +
-		"{ gregor consume customers; gregor consume orders; } | sed 's/^/kept: /'\ngregor group lag billing\n" +
+		"{ gregor consume customers; gregor consume orders; gregor consume accounts; } | sed 's/^/kept: /'\ngregor group lag billing\n" +
 		"kill %1\nwait %1\n{ disks 2>/dev/null || true; } | sed 's/^/after: /'\n"
 	script = strings.NewReplacer("/var/lib/gregor", "$PWD/logs", "/mnt/backup", "$PWD/bucket", "lag.ms=1d", "lag.ms=1s").Replace(script)
 	out := runPage(t, t.TempDir(), gregorDirectory(t), script)
 	for _, want := range []string{
 		`before: .*/customers-\d/0+\.log\n`,
 		`before: .*ada@example.com.*one coffee`,
+		`before: .*/accounts-1/0+\.log\n`,
+		`3 records written to accounts, including 3 with a null value`,
 		`bucket: .*/bucket/`,
-		`\nkept: Bob\nkept: two teas\nGROUP`,
+		`\nkept: Bob\nkept: two teas\nkept: Bob\nGROUP`,
 		`(billing +orders +\d +\d+ +\d+ +0 .*\n){2}$`,
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {

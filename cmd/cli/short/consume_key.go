@@ -6,10 +6,8 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -24,13 +22,8 @@ import (
 // keySearch selects the records of --key. It needs all partitions, because libraries hash keys differently, and added partitions
 // move keys.
 type keySearch struct {
-	// key has the bytes that typed stands for.
-	typed, key string
-	// asJSON is nil unless the key is valid JSON.
-	asJSON any
-	// decode adds the JSON to a record, if the command decodes. record is reused for it.
-	decode func(context.Context, *recordjson.Record) error
-	record recordjson.Record
+	typed   string
+	matcher *keyMatcher
 	// latest has the last match of each partition. It is nil without --latest.
 	latest map[cli.TopicPartition]*kgo.Record
 	found  bool
@@ -56,7 +49,8 @@ func (c *reading) prepareSearch(cmd *cobra.Command, latest bool, group string, d
 	if err != nil {
 		return err
 	}
-	c.search = &keySearch{typed: c.key, key: string(key), asJSON: jsonValue(key), decode: decode}
+	c.search = &keySearch{typed: c.key, matcher: newKeyMatcher(decode)}
+	c.search.matcher.add(0, key)
 	if latest {
 		c.search.latest = map[cli.TopicPartition]*kgo.Record{}
 	}
@@ -86,22 +80,13 @@ func keyBytes(typed, format string) (key []byte, err error) {
 	return key, nil
 }
 
-// jsonValue returns nil for text that is not JSON. Numbers keep their digits, because ids may not fit into a float.
-func jsonValue(text []byte) (value any) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if !json.Valid(text) || decoder.Decode(&value) != nil {
-		return nil
-	}
-	return value
-}
-
 // selects says whether a record is to be passed on now. A nil search selects every record.
 func (s *keySearch) selects(ctx context.Context, r *kgo.Record) (bool, error) {
 	if s == nil {
 		return true, nil
 	}
-	if matches, err := s.matches(ctx, r); !matches {
+	if matches, undecoded, err := s.matcher.match(ctx, r); matches == nil {
+		s.sawBinary = s.sawBinary || undecoded != nil && (bytes.IndexByte(r.Key, 0) >= 0 || !utf8.Valid(r.Key))
 		return false, err
 	}
 	s.found = true
@@ -109,24 +94,6 @@ func (s *keySearch) selects(ctx context.Context, r *kgo.Record) (bool, error) {
 		s.latest[cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = r
 	}
 	return s.latest == nil, nil
-}
-
-// matches compares the key's bytes, and then the decoded key if there is one.
-func (s *keySearch) matches(ctx context.Context, r *kgo.Record) (bool, error) {
-	if r.Key == nil || string(r.Key) == s.key {
-		return r.Key != nil, nil
-	}
-	s.record = fromKafka(r)
-	s.record.Value = recordjson.Data{}
-	if err := s.decode(ctx, &s.record); err != nil {
-		return false, err
-	}
-	if s.record.Key.Decoded == nil {
-		s.sawBinary = s.sawBinary || bytes.IndexByte(r.Key, 0) >= 0 || !utf8.Valid(r.Key)
-		return false, nil
-	}
-	decoded := jsonValue(s.record.Key.Decoded)
-	return decoded == s.key || s.asJSON != nil && reflect.DeepEqual(decoded, s.asJSON), nil
 }
 
 func (s *keySearch) describeAbsence(forBinaryKeys string) string {

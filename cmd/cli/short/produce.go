@@ -145,8 +145,11 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 		to.echo = out
 	}
 	if p.keys.tombstone && p.partition < 0 {
-		p.tombstones = &tombstones{byKey: map[string]*tombstone{}}
-	} else if err := p.openDelivery(ctx, props, to); err != nil {
+		p.tombstones, err = p.newTombstones()
+	} else {
+		err = p.openDelivery(ctx, props, to)
+	}
+	if err != nil {
 		return err
 	}
 	defer func() {
@@ -157,7 +160,7 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	typed, stopProgress := len(values) == 0 && p.session.Interactive(), func() {}
 	if typed {
 		p.prompt()
-	} else if to.echo == nil || isFile(out) {
+	} else if p.tombstones == nil && (to.echo == nil || isFile(out)) {
 		stopProgress = to.progress.show(p.session.Err, to.verb())
 	}
 	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, int(limit)), to) })
@@ -174,6 +177,10 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	stopProgress()
 	if skipped := p.aborted.Load(); skipped > 0 {
 		fmt.Fprintf(p.session.Err, "%s of aborted transactions skipped; --include-aborted writes such records\n", text.Count(skipped, "record"))
+	}
+	if to.producer == nil && !p.dryRun { // the search for keys has failed or had none, which a delivery would take for a dry run
+		fmt.Fprintf(p.session.Err, "0 records written to %s\n", p.topic)
+		return to.summarize(io.Discard, err)
 	}
 	return to.summarize(p.session.Err, err)
 }
@@ -227,13 +234,12 @@ func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record,
 	if err := p.keys.apply(r); err != nil {
 		return err
 	}
+	if p.tombstones != nil {
+		return p.addTombstone(ctx, r, line)
+	}
 	named, key := r.Partition, r.Key.Bytes
 	if err := p.prepare(ctx, r); err != nil {
 		return err
-	}
-	if p.tombstones != nil {
-		p.tombstones.add(r, line)
-		return nil
 	}
 	if hasNewID := key != nil && !bytes.Equal(key, r.Key.Bytes); hasNewID || !p.readsRecords() {
 		named = -1 // no partition has this key yet, or the input names none

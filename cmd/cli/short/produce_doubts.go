@@ -24,12 +24,13 @@ const (
 	missingValues  doubt = "missing-values"
 	plainValues    doubt = "plain-values"
 	unknownKeys    doubt = "unknown-keys"
+	undecodedKeys  doubt = "undecoded-keys"
 	foreignIDs     doubt = "foreign-ids"
 )
 
 var doubts = []string{
 	string(expiredRecords), string(fallingOffsets), string(movedKeys), string(replacedBytes), string(missingValues),
-	string(plainValues), string(foreignIDs), string(unknownKeys),
+	string(plainValues), string(foreignIDs), string(unknownKeys), string(undecodedKeys),
 }
 
 // allowed has the values of --allow.

@@ -1,11 +1,15 @@
 package short_test
 
 import (
+	"encoding/hex"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/schema/decode"
 )
 
 func TestWaysToGiveKeys(t *testing.T) {
@@ -55,7 +59,9 @@ func TestTombstonesReachEachPartitionThatHasTheKey(t *testing.T) {
 	}
 	runRecordSteps(t, b, []recordStep{
 		{line: "produce t --tombstone", in: "ada\neve\n", says: "0 records written", err: `line 2: no partition of t has the key "eve"`},
-		{line: "produce missing --tombstone ada", err: "there is no topic missing"},
+		{line: "produce missing --tombstone ada", says: "0 records written", err: "there is no topic missing"},
+		{line: "produce missing --tombstone --dry-run ada", says: "0 records would be written", err: "there is no topic missing"},
+		{line: "produce t --tombstone", says: "0 records written"},
 		{line: "produce t --tombstone --dry-run ada", says: "3 records would be written"},
 		{line: "produce t --tombstone -X group.id=app", in: "ada\n\nbob\nada\n", says: "4 records written to t, including 4 with a null value"},
 		{line: "consume t -k -p 0 --from 3", out: "ada\t\nbob\t\n"},
@@ -64,5 +70,61 @@ func TestTombstonesReachEachPartitionThatHasTheKey(t *testing.T) {
 		{line: "consume t -k -p 3 -X isolation.level=read_uncommitted", out: "ada\t6\nada\t\n"},
 		{line: "produce t --tombstone eve -p 1", says: "1 record written"},
 		{line: "produce t --tombstone joe --allow unknown-keys", says: "1 record written"},
+	}...)
+}
+
+func TestTombstonesReachAKeyUnderEachSchemaID(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("t", 3)
+	setLevel(t, b, sr.CompatNone)
+	registerSchema(t, b, "t-key", avroRecord("K", "id", "shop"))
+	registerSchema(t, b, "t-key", avroRecord("K", `{"name":"id","type":"long","doc":"only a comment"}`, "shop"))
+	const write, erase, show = "produce t -k | --key-subject t-key ", "produce t --tombstone --key-subject t-key ", "consume t -k -p "
+	runRecordSteps(t, b, []recordStep{
+		{line: write + `-p 0 --key-version 1 {"id":1,"shop":1}|a {"id":1,"shop":1}|b {"id":2,"shop":1}|c {"id":3,"shop":1}|d`},
+		{line: write + `-p 0 {"id":1,"shop":1}|e`},
+		{line: write + `-p 1 --key-version 1 {"id":1,"shop":1}|f`},
+		{line: erase + `{"shop":1,"id":1} {"id":1,"shop":1} {"id":2,"shop":1}`, says: "4 records written"},
+		{line: show + "0 --from 5", out: "\x00\x00\x00\x00\x01\x02\x02\t\n\x00\x00\x00\x00\x02\x02\x02\t\n\x00\x00\x00\x00\x01\x04\x02\t\n"},
+		{line: show + "1 --from 1", out: "\x00\x00\x00\x00\x01\x02\x02\t\n"},
+		{line: show + "2"},
+		{line: erase + `{"id":4,"shop":1}`, says: "0 records written", err: `has the key "{\"id\":4,\"shop\":1}"` + "\n"},
+	}...)
+
+	registerSchema(t, b, "t-key", avroRecord("K", "id", "shop", "region"))
+	runRecordSteps(t, b, []recordStep{
+		{line: erase + `{"id":3,"shop":1}`, says: "1 record written"},
+		{line: erase + `{"id":4,"shop":1} --allow unknown-keys`, says: "0 records written", err: "does not fit version 3"},
+		{line: "produce t -p 2 --key-format hex --with-key 00000000630602 g"},
+		{line: erase + `{"id":3,"shop":1}`, says: "0 records written", err: "offset 0 of partition 2"},
+		{line: erase + `{"id":3,"shop":1} --allow undecoded-keys`, says: "1 record written"},
+	}...)
+}
+
+// Protobuf's JSON has a long in quotes, and the schema's id may be in a header.
+func TestTombstonesReachOtherFormsOfAKey(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	b.CreateTopic("t", 2)
+	first := registerSchema(t, b, "t-key", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message K { int64 id = 1; }`})
+	registerSchema(t, b, "t-key", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message K { int64 id = 1; } message Other {}`})
+	var stored struct{ GUID string }
+	if err := registryClient(t, b).Do(t.Context(), "GET", "/subjects/t-key/versions/1", nil, &stored); err != nil {
+		t.Fatal(err)
+	}
+	header, err := hex.DecodeString("01" + strings.ReplaceAll(stored.GUID, "-", "") + "00")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := recordClient(t, b).ProduceSync(t.Context(),
+		&kgo.Record{Topic: "t", Key: decode.Join(int32(first.ID), []byte{0, 8, 5}), Value: []byte("a")},
+		&kgo.Record{Topic: "t", Partition: 1, Key: []byte{8, 5}, Value: []byte("b"), Headers: []kgo.RecordHeader{{Key: decode.KeyHeader, Value: header}}},
+	).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	runRecordSteps(t, b, []recordStep{
+		{line: `produce t --tombstone --key-subject t-key {"id":5}`, says: "2 records written"},
+		{line: "consume t -k -d --from 1", out: strings.Repeat(`{"id":"5"}`+"\t\n", 2)},
 	}...)
 }

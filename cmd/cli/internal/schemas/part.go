@@ -53,6 +53,14 @@ func (p Part) idHeader(r *recordjson.Record) (value []byte) {
 	return value
 }
 
+// IDHeaders has a copy of the header that names this part's schema, if there is one.
+func (p Part) IDHeaders(r *recordjson.Record) []recordjson.Header {
+	if value := p.idHeader(r); value != nil {
+		return []recordjson.Header{{Key: p.header(), Value: slices.Clone(value)}}
+	}
+	return nil
+}
+
 // dropIDHeader is for a part that gets an id before its payload, because deserializers would prefer the header.
 func (p Part) dropIDHeader(r *recordjson.Record) {
 	r.Headers = slices.DeleteFunc(r.Headers, func(h recordjson.Header) bool { return h.Key == p.header() })

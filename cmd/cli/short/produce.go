@@ -218,7 +218,6 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 			return fmt.Errorf("%w; -X max.request.size raises the limit", err)
 		case err != nil:
 			return err
-		case p.keys.tombstone && len(r.Value.Bytes) == 0 && in.Line() > 0: // an empty line
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:

@@ -39,7 +39,7 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	case len(arguments) > 0:
 		return &argumentInput{arguments, p.keys.separator}
 	}
-	return &lineInput{lines: cli.NewLines(in, limit), separator: p.keys.separator}
+	return &lineInput{lines: cli.NewLines(in, limit), separator: p.keys.separator, hasKeys: p.keys.areInInput()}
 }
 
 // withFileHint explains the error of an argument that is a file's name in place of a value.
@@ -74,6 +74,7 @@ func (v valueInput) Next() (r recordjson.Record, err error) {
 type lineInput struct {
 	lines     *cli.Lines
 	separator string
+	hasKeys   bool
 	number    int
 }
 
@@ -86,7 +87,7 @@ func (l *lineInput) Next() (recordjson.Record, error) {
 		if err != nil {
 			return recordjson.Record{}, atLine(l.number, err)
 		}
-		if len(line) > 0 || l.separator == "" {
+		if len(line) > 0 || !l.hasKeys {
 			r, err := splitKey(line, l.separator)
 			return r, atLine(l.number, err)
 		}

@@ -29,7 +29,9 @@ func (k *keyFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&k.tombstone, "tombstone", false, "the arguments or lines are keys: write a tombstone to each partition that has such a key")
 }
 
-func (k *keyFlags) makesKeys() bool { return k.separator+k.field != "" || k.hasFixed || k.tombstone }
+func (k *keyFlags) makesKeys() bool { return k.areInInput() || k.hasFixed }
+
+func (k *keyFlags) areInInput() bool { return k.separator+k.field != "" || k.tombstone }
 
 // parse checks the options against each other, and expands the separator.
 func (k *keyFlags) parse(cmd *cobra.Command) error {
@@ -44,6 +46,8 @@ func (k *keyFlags) parse(cmd *cobra.Command) error {
 	case strings.ContainsFunc(k.separator, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }):
 		return fmt.Errorf(`--key names what stands between key and value, such as : or \t, and takes no letters or digits; `+
 			"for records with the key %q, use --with-key, and for a key in a JSON field, --key-field", k.separator)
+	case k.separator == "" && cmd.Flags().Changed("key"):
+		return errors.New(`-k is empty; name what stands between key and value, such as : or \t, or leave the option out`)
 	case k.field == "" && cmd.Flags().Changed("key-field"):
 		return errors.New("--key-field is empty; name a field, or leave the option out")
 	case sources > 1:

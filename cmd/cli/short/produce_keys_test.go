@@ -22,6 +22,8 @@ func TestWaysToGiveKeys(t *testing.T) {
 		{line: "produce t --with-key a -k : b:c", err: "choose one of"},
 		{line: "produce t --with-key a -i json", err: "do not go with --input json"},
 		{line: "produce t --key-field= {}", err: "is empty"},
+		{line: "produce t --key= a:b", err: "-k is empty"},
+		{line: "produce t --key-field id --dry-run", in: "{\"id\":1}\n\n{\"id\":2}\n", says: "2 records"},
 		{line: "produce t --key-format long a", err: "--key-format needs"},
 		{line: "produce t --key-format long --with-key x a", says: "0 records", err: "not valid in the format long"},
 		{line: "produce t --partitioner crc a", err: "consistent_random"},

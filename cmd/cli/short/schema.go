@@ -140,12 +140,13 @@ func newSchemaCheck(r *registryFlag) *cobra.Command {
 	var file schemaFile
 	return file.addFlags(&cobra.Command{
 		Use: "check SUBJECT FILE", SuggestFor: []string{"test", "validate"}, Args: cobra.ExactArgs(2),
-		Short:   "Check that a schema is valid and compatible with a subject; exit with 1 if it is not, and with 2 if the registry fails",
-		Example: "  gregor schema check orders-value order.avsc",
+		Short:   "Check that a schema is valid and compatible with a subject; exit with 1 if it is not, and with 2 if the registry gives no verdict",
+		Example: "  gregor schema check orders-value order.avsc\n  gregor schema check payments-value payment.proto -I protos",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			registry, err := r.open(cmd.Context())
 			if err == nil {
-				if err = r.check(cmd.Context(), registry, cmd.OutOrStdout(), &file, args[0], args[1]); !schemas.IsFailure(err) {
+				err = r.check(cmd.Context(), registry, cmd.OutOrStdout(), &file, args[0], args[1])
+				if !schemas.IsFailure(err) && !errors.Is(err, schemas.ErrUnregisteredImport) {
 					return err
 				}
 			}
@@ -155,41 +156,54 @@ func newSchemaCheck(r *registryFlag) *cobra.Command {
 }
 
 func (r *registryFlag) check(ctx context.Context, registry *schemas.Registry, out io.Writer, file *schemaFile, subject, path string) error {
+	if file.importPaths != nil {
+		v, err := registry.CheckWithImports(ctx, subject, path, file.importPaths)
+		if err != nil {
+			return err
+		}
+		return r.printVerdict(out, v)
+	}
 	s, err := file.read(ctx, registry, subject, path)
 	if err != nil {
 		return err
 	}
-	result, isNew, err := registry.Check(ctx, subject, s)
-	if err != nil {
+	v := schemas.Verdict{File: path, Subject: subject}
+	if v.CheckCompatibilityResult, v.IsNew, err = registry.Check(ctx, subject, s); err != nil {
 		return registry.WithReferenceHint(ctx, subject, s, fmt.Errorf("%s: %w", path, err))
 	}
+	if err = r.printVerdict(out, v); !v.Is {
+		return registry.WithReferenceHint(ctx, subject, s, err)
+	}
+	return err
+}
+
+// printVerdict returns an incompatibility as an error.
+func (r *registryFlag) printVerdict(out io.Writer, v schemas.Verdict) (err error) {
 	switch {
 	case r.output == "json":
-		err = r.print(out, map[string]any{"compatible": result.Is, "newSubject": isNew, "reasons": append([]string{}, result.Messages...)}, nil)
-	case isNew:
-		_, err = fmt.Fprintf(out, "%s is valid, and %s has no versions yet\n", path, subject)
-	case result.Is:
-		_, err = fmt.Fprintf(out, "%s is compatible with %s\n", path, subject)
+		err = r.print(out, map[string]any{"compatible": v.Is, "newSubject": v.IsNew, "reasons": append([]string{}, v.Messages...)}, nil)
+	case v.IsNew:
+		_, err = fmt.Fprintf(out, "%s is valid, and %s has no versions yet\n", v.File, v.Subject)
+	case v.Is:
+		_, err = fmt.Fprintf(out, "%s is compatible with %s\n", v.File, v.Subject)
 	}
-	if !result.Is {
-		reasons := append([]string{path + " is not compatible with " + subject}, result.Messages...)
-		return registry.WithReferenceHint(ctx, subject, s, errors.New(strings.Join(reasons, "\n  ")))
+	if !v.Is {
+		return errors.New(strings.Join(append([]string{v.File + " is not compatible with " + v.Subject}, v.Messages...), "\n  "))
 	}
 	return err
 }
 
 func newSchemaRegister(r *registryFlag) *cobra.Command {
 	var file schemaFile
-	var importPaths []string
-	cmd := file.addFlags(&cobra.Command{
+	return file.addFlags(&cobra.Command{
 		Use: "register SUBJECT FILE", SuggestFor: []string{"add", "create"}, Args: cobra.ExactArgs(2),
 		Short: "Register a schema as the next version of a subject, unless the subject has it already",
 		Example: `  gregor schema register orders-value order.avsc
   gregor schema register payments-value payment.proto -I protos
   gregor schema register payments-value payment.proto --reference shop/money.proto=money`,
 		RunE: r.run(func(ctx context.Context, registry *schemas.Registry, out io.Writer, args []string) error {
-			if importPaths != nil {
-				return r.registerWithImports(ctx, registry, out, args[0], args[1], importPaths)
+			if file.importPaths != nil {
+				return r.registerWithImports(ctx, registry, out, args[0], args[1], file.importPaths)
 			}
 			s, err := file.read(ctx, registry, args[0], args[1])
 			if err != nil {
@@ -203,16 +217,10 @@ func newSchemaRegister(r *registryFlag) *cobra.Command {
 			return r.print(out, rows[0], lines)
 		}),
 	})
-	cmd.Flags().StringArrayVarP(&importPaths, "proto-path", "I", nil, "a directory with the imports of a .proto file, which are then registered too; may be repeated")
-	cmd.MarkFlagsMutuallyExclusive("proto-path", "reference")
-	return cmd
 }
 
 // registerWithImports also prints the imports that were registered before an error.
 func (r *registryFlag) registerWithImports(ctx context.Context, registry *schemas.Registry, out io.Writer, subject, path string, importPaths []string) error {
-	if filepath.Ext(path) != ".proto" {
-		return errors.New("-I is for a .proto file; for Avro and JSON Schema, register the other schemas first, and add --reference NAME=SUBJECT")
-	}
 	registered, err := registry.RegisterWithImports(ctx, subject, path, importPaths)
 	if len(registered) == 0 {
 		return err
@@ -223,13 +231,21 @@ func (r *registryFlag) registerWithImports(ctx context.Context, registry *schema
 
 // schemaFile has the flags that go with the file of a schema.
 type schemaFile struct {
-	typeName   string
-	references []string
+	typeName                string
+	references, importPaths []string
 }
 
 func (f *schemaFile) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&f.typeName, "type", "", "avro, protobuf or json; by default the file's extension or content decides")
 	cmd.Flags().StringArrayVar(&f.references, "reference", nil, "a schema that the file refers to, as NAME=SUBJECT or NAME=SUBJECT@VERSION; may be repeated")
+	cmd.Flags().StringArrayVarP(&f.importPaths, "proto-path", "I", nil, "a directory with the imports of a .proto file, which the command then includes; may be repeated")
+	cmd.MarkFlagsMutuallyExclusive("proto-path", "reference")
+	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
+		if f.importPaths != nil && filepath.Ext(args[1]) != ".proto" {
+			return errors.New("-I is for a .proto file; for Avro and JSON Schema, register the other schemas first, and add --reference NAME=SUBJECT")
+		}
+		return nil
+	}
 	return cmd
 }
 

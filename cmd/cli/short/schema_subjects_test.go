@@ -1,9 +1,13 @@
 package short_test
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/cmd/cli/short"
 )
 
 func TestSchemaCompatibilityAndDeletion(t *testing.T) {
@@ -50,4 +54,43 @@ func TestSchemaIsRegisteredWithItsImports(t *testing.T) {
 	} {
 		wantPrinted(t, b.Addr(), step[0]+" --registry "+b.SchemaRegistryURL(), step[1])
 	}
+}
+
+func TestSchemaIsCheckedWithItsImports(t *testing.T) {
+	t.Parallel()
+	b, dir := brokertest.Start(t), t.TempDir()
+	arguments := " p " + filepath.Join(dir, "p.proto") + " -I " + dir + " --registry " + b.SchemaRegistryURL()
+	write := func(money, payment string) {
+		t.Helper()
+		for name, text := range map[string]string{
+			"money.proto": "message Money { " + money + " }",
+			"p.proto":     `import "money.proto"; message P { Money total = 1; ` + payment + " }",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(`syntax = "proto3"; `+text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	const cents, id = "int64 cents = 1;", "int64 id = 2;"
+	write(cents, id)
+	wantPrinted(t, b.Addr(), "schema check"+arguments, "p.proto is valid, and p has no versions yet")
+	wantPrinted(t, b.Addr(), "schema list --registry "+b.SchemaRegistryURL(), "no schemas")
+	must(t, b.Addr(), "", "schema register"+arguments)
+	for _, step := range []struct {
+		money, payment, want string
+		unchecked            bool
+	}{
+		{cents, id + "string note = 3;", "p.proto is compatible with p", false},
+		{cents, "string id = 2;", "failed: .*p.proto is not compatible with p", false},
+		{cents, "Missing id = 2;", "failed: .*Missing", false},
+		{"string cents = 1;", id, "failed: money.proto is not compatible with money.proto", false},
+		{cents + "string currency = 2;", id, "failed: .*register money.proto first", true},
+	} {
+		write(step.money, step.payment)
+		wantPrinted(t, b.Addr(), "schema check"+arguments, step.want)
+		if _, _, err := run(t, b.Addr(), "", "schema check"+arguments); errors.Is(err, short.ErrNotChecked) != step.unchecked {
+			t.Errorf("%+v: %v", step, err)
+		}
+	}
+	wantPrinted(t, b.Addr(), "schema list --registry "+b.SchemaRegistryURL(), `money.proto +1 .*\np +1 `)
 }

@@ -93,7 +93,7 @@ func (r *Registry) WithReferenceHint(ctx context.Context, subject string, s sr.S
 	}
 	hint := "If the schema refers to another schema, register that schema first, and add --reference NAME=SUBJECT"
 	if s.Type == sr.TypeProtobuf {
-		hint += ". gregor schema register -I DIRECTORY registers a file together with its imports"
+		hint += ". With -I DIRECTORY, the command takes the imports from their files"
 	}
 	if latest, err := r.Version(ctx, subject, Latest); err == nil && len(latest.References) > 0 {
 		hint = "The latest version of " + subject + " has"

@@ -33,9 +33,11 @@ func (c *copying) checkTimestamps(ctx context.Context, source, target *cli.Admin
 	case settings["message.timestamp.type"] == "LogAppendTime":
 		return fmt.Errorf("%s would replace the timestamps, because it has a delay or message.timestamp.type=LogAppendTime; add --new-timestamps", c.target.topic)
 	}
-	// Whole segments expire, so any topic has records that are older than its retention. These last as long in a target that keeps as much.
+	// Whole segments expire, so any topic has records that are older than its retention. These last as long in a target that keeps as
+	// much, if the newer records of their segments come along.
+	takesNewer := c.search == nil && c.to == "" && c.most < 0
 	ofSource, _ := c.source.timeSettings(ctx, source) // if they are hidden, the source may keep records for ever
-	if kept := ofSource.RetentionMs(); !c.allowed.has(expiredRecords) && (kept == 0 || kept > settings.RetentionMs()) {
+	if kept := ofSource.RetentionMs(); !c.allowed.has(expiredRecords) && (!takesNewer || kept == 0 || kept > settings.RetentionMs()) {
 		c.retention = settings.TimestampRetention()
 	}
 	return nil

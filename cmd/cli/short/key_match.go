@@ -78,6 +78,17 @@ func canonicalJSON(text []byte) string {
 	if decoder.Decode(&value) != nil || value == nil {
 		return ""
 	}
-	canonical, _ := json.Marshal(value) // it came from JSON
+	canonical, _ := json.Marshal(withoutNulls(value)) // it came from JSON
 	return string(canonical)
+}
+
+// withoutNulls makes a key from before its schema got an optional field equal to the same key afterwards.
+func withoutNulls(value any) any {
+	members, _ := value.(map[string]any)
+	for name, member := range members {
+		if withoutNulls(member) == nil {
+			delete(members, name)
+		}
+	}
+	return value
 }

@@ -130,3 +130,17 @@ func TestTombstonesReachOtherFormsOfAKey(t *testing.T) {
 		{line: "consume t -k -d --from 1", out: strings.Repeat(`{"id":"5"}`+"\t\n", 2)},
 	}...)
 }
+
+func TestKeyIsFoundWithAndWithoutAnAddedOptionalField(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	registerSchema(t, b, "t-key", avroRecord("K", "id"))
+	registerSchema(t, b, "t-key", avroRecord("K", "id", `{"name":"shop","type":["null","long"],"default":null}`))
+	const write = "produce t -k | --key-subject t-key "
+	runRecordSteps(t, b, []recordStep{
+		{line: write + `--key-version 1 {"id":1}|old`},
+		{line: write + `{"id":1}|new {"id":1,"shop":2}|other`},
+		{line: `consume t -d --key {"id":1}`, out: "old\nnew\n"},
+		{line: `produce t --tombstone --key-subject t-key {"id":1,"shop":null}`, says: "2 records written"},
+	}...)
+}

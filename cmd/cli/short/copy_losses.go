@@ -63,7 +63,7 @@ func (c *copying) adviseSkip(err error) error {
 	first := c.firstLosses()
 	for _, partition := range slices.Sorted(maps.Keys(first)) {
 		if r := first[partition]; r.isInvalid {
-			err = fmt.Errorf("%w\nTo skip the record at offset %d, run: gregor group reset %s -t %s -p %d --to %d",
+			err = fmt.Errorf("%w\nTo skip the record at offset %d, run this against the source's cluster: gregor group reset %s -t %s -p %d --to %d",
 				err, r.offset, c.group, c.source.topic, partition, r.offset+1)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/cmd/cli"
 )
 
-const expiredAdvice = "raise retention.ms, leave the old records out with --from, or add --new-timestamps"
+const expiredAdvice = "raise retention.ms, leave the old records out with --from or a reset of the group, or add --new-timestamps"
 
 // checkTimestamps rejects a target that would replace the timestamps, and sets c.retention.
 func (c *copying) checkTimestamps(ctx context.Context, source, target *cli.Admin) error {
@@ -35,7 +35,7 @@ func (c *copying) checkTimestamps(ctx context.Context, source, target *cli.Admin
 	}
 	// Whole segments expire, so any topic has records that are older than its retention. These last as long in a target that keeps as
 	// much, if the newer records of their segments come along.
-	takesNewer := c.search == nil && c.to == "" && c.most < 0
+	takesNewer := c.search == nil && c.to == "" && c.most < 0 && c.source.partitions == c.target.partitions
 	ofSource, _ := c.source.timeSettings(ctx, source) // if they are hidden, the source may keep records for ever
 	if kept := ofSource.RetentionMs(); !c.allowed.has(expiredRecords) && (!takesNewer || kept == 0 || kept > settings.RetentionMs()) {
 		c.retention = settings.TimestampRetention()

@@ -241,12 +241,14 @@ func TestCopyKeepsRecordsAsLongAsTheSource(t *testing.T) {
 	source := brokertest.Start(t, brokertest.With("log.retention.hours", "168"))
 	target := brokertest.Start(t, brokertest.With("log.retention.hours", "24"))
 	source.CreateTopic("t", 1)
+	source.CreateTopic("wide", 2)
 	// Whole segments expire, so a topic has records that are older than its retention.
 	must(t, source.Addr(), `{"value":"0","time":"2020-01-01T00:00:00Z"} {"value":"1"}`, "produce t -i json --allow expired")
 	runRecordSteps(t, source, []recordStep{
 		{line: "copy t t" + targetOptions(target), says: "created t with 1 partition, retention.ms=604800000\n2 records"},
 		{line: "copy t part --to 1", says: "created part", err: "has records that are older"}, // no later record would keep their segment
 		{line: "copy t part -n 1", err: "has records that are older"},
+		{line: "copy t wide", err: "has records that are older"},
 	}...)
 }
 

@@ -143,4 +143,10 @@ func TestKeyIsFoundWithAndWithoutAnAddedOptionalField(t *testing.T) {
 		{line: `consume t -d --key {"id":1}`, out: "old\nnew\n"},
 		{line: `produce t --tombstone --key-subject t-key {"id":1,"shop":null}`, says: "2 records written"},
 	}...)
+
+	registerSchema(t, b, "t-key", avroRecord("K", "id", `{"name":"region","type":"string","default":"eu"}`))
+	runRecordSteps(t, b, []recordStep{
+		{line: write + `{"id":1}|newest`},
+		{line: `produce t --tombstone --key-subject t-key {"id":1}`, says: "3 records written"},
+	}...)
 }

@@ -34,12 +34,7 @@ func (b *bench) commands() error {
 	if err != nil {
 		return err
 	}
-	port, err := harness.FreePort()
-	if err != nil {
-		return err
-	}
-	registry := fmt.Sprint("127.0.0.1:", port)
-	s, err := b.tools.with("schema.registry.address=" + registry).startGregor(b.dir)
+	s, registry, err := b.startWithRegistry()
 	if err != nil {
 		return err
 	}

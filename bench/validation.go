@@ -20,12 +20,7 @@ func validationScenario(number string, format orderFormat, aim float64) scenario
 
 func (b *bench) validation(number string, format orderFormat, aim float64) error {
 	b.logf("scenario %s: schema validation of %s", number, format.name)
-	port, err := harness.FreePort()
-	if err != nil {
-		return err
-	}
-	registry := fmt.Sprint("127.0.0.1:", port)
-	s, err := b.tools.with("schema.registry.address=" + registry).startGregor(b.dir)
+	s, registry, err := b.startWithRegistry()
 	if err != nil {
 		return err
 	}
@@ -65,6 +60,17 @@ func (b *bench) validation(number string, format orderFormat, aim float64) error
 	b.report.ratioAim("validation of records against none, "+format.name, all, "gregor record", "gregor", (*series).cpuPerGB, aim)
 	b.report.ratioAim("validation of plain JSON against none", all, "gregor json", "gregor", (*series).cpuPerGB, aim)
 	return nil
+}
+
+// startWithRegistry starts a gregor, and returns the address of its schema registry.
+func (b *bench) startWithRegistry() (_ *subject, registry string, _ error) {
+	port, err := harness.FreePort()
+	if err != nil {
+		return nil, "", err
+	}
+	registry = fmt.Sprint("127.0.0.1:", port)
+	s, err := b.tools.with("schema.registry.address=" + registry).startGregor(b.dir)
+	return s, registry, err
 }
 
 func registerOrders(registry string, format orderFormat) (id int32, _ error) {

@@ -34,8 +34,12 @@ func HashShard(key string, n int32, unsigned bool) int32 {
 
 // KeyHash is Java's String.hashCode.
 func KeyHash(key string) (hash int32) {
-	for _, unit := range utf16.Encode([]rune(key)) {
-		hash = 31*hash + int32(unit)
+	for _, r := range key {
+		if utf16.RuneLen(r) == 2 {
+			high, low := utf16.EncodeRune(r)
+			hash, r = 31*hash+high, low
+		}
+		hash = 31*hash + r
 	}
 	return hash
 }

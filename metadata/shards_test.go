@@ -2,6 +2,7 @@ package metadata_test
 
 import (
 	"testing"
+	"unicode/utf16"
 
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -18,6 +19,18 @@ func TestShardOf(t *testing.T) {
 		}
 		if got := ours.ShardOf(group, 5); got != want.gregor {
 			t.Errorf("%s is in partition %d, want %d", group, got, want.gregor)
+		}
+	}
+}
+
+func TestKeyHashCountsUTF16Units(t *testing.T) {
+	for _, key := range []string{"", "orders", "Zürich", "\uffff", "\U00010000", "a😀b\U0010ffff", "a\xffb", "\xed\xa0\x80"} {
+		var want int32
+		for _, unit := range utf16.Encode([]rune(key)) {
+			want = 31*want + int32(unit)
+		}
+		if got := metadata.KeyHash(key); got != want {
+			t.Errorf("%q has the hash %d, want %d", key, got, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -98,12 +99,19 @@ func (d groupDescriber[T]) readAhead(b *Broker, r *Request, ids []string, into [
 	}
 }
 
-// indexesByShard has, for each partition of the offsets topic, the indexes of the ids that belong there.
-func (b *Broker) indexesByShard(ids []string) (byShard [][]int32) {
+// indexesByShard has, for each partition of the offsets topic, the indexes of the ids that belong there. Without that topic, it is empty.
+func (b *Broker) indexesByShard(ids []string) [][]int32 {
 	img := b.Cluster.Image()
+	topic := img.Topic(metadata.OffsetsTopic)
+	if topic == nil {
+		return nil
+	}
+	byShard := make([][]int32, max(len(topic.Partitions), int(topic.Shards)))
 	for i, id := range ids {
-		shard := int(b.groupPartition(img, id))
-		byShard = wire.Resize(byShard, max(len(byShard), shard+1))
+		shard := img.ShardIn(topic, id)
+		if byShard[shard] == nil {
+			byShard[shard] = make([]int32, 0, 2*len(ids)/len(byShard)) // the hash spreads the ids about evenly
+		}
 		byShard[shard] = append(byShard[shard], int32(i))
 	}
 	return byShard

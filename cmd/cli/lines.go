@@ -30,8 +30,11 @@ func (e *LongLineError) Error() string {
 }
 
 // Next is the next line without its end, and io.EOF after the last.
-func (l *Lines) Next() ([]byte, error) {
-	line, size := []byte{}, 0
+func (l *Lines) Next() ([]byte, error) { return l.NextInto([]byte{}) }
+
+// NextInto is Next, but overwrites buffer if the line fits there.
+func (l *Lines) NextInto(buffer []byte) ([]byte, error) {
+	line, size := buffer[:0], 0
 	for {
 		if l.in.Buffered() == 0 {
 			if _, err := l.in.Peek(1); err != nil {

@@ -36,7 +36,8 @@ func (c *copying) resendValid(ctx context.Context) error {
 		invalid := max(0, slices.IndexFunc(lost, func(r lostRecord) bool { return r.isInvalid }))
 		c.lost[partition] = lost[invalid:]
 		for _, r := range lost[:invalid] {
-			valid = append(valid, func() error { return c.delivery.send(ctx, r.Record, origin{int(r.offset), partition}) })
+			from := origin{line: int(r.offset), partition: partition}
+			valid = append(valid, func() error { return c.delivery.send(ctx, r.Record, from) })
 		}
 	}
 	for _, send := range valid { // from here on, the delivery may write c.lost

@@ -221,7 +221,7 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
-			if err := p.send(ctx, to, &r, in.Line()); err != nil {
+			if err := p.send(ctx, to, &r, originOfLatest(in)); err != nil {
 				return atLine(in.Line(), err)
 			}
 		}
@@ -229,12 +229,12 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 	return ctx.Err()
 }
 
-func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, line int) error {
+func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, from origin) error {
 	if err := p.keys.apply(r); err != nil {
 		return err
 	}
 	if p.tombstones != nil {
-		return p.addTombstone(ctx, r, line)
+		return p.addTombstone(ctx, r, from.line)
 	}
 	named, key := r.Partition, r.Key.Bytes
 	if err := p.prepare(ctx, r); err != nil {
@@ -246,7 +246,7 @@ func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record,
 	if err := cmp.Or(p.checkAge(ctx, to, r.Time), p.checkPartition(ctx, to, r, named)); err != nil {
 		return err
 	}
-	return to.send(ctx, toKafka(r), origin{line, named})
+	return to.send(ctx, toKafka(r), from)
 }
 
 // The client counts time in nanoseconds, which limits the years of timestamps.

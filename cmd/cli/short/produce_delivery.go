@@ -41,10 +41,12 @@ type delivery struct {
 	tombstones  int64
 }
 
-// origin is where a record comes from. In a copy, line is the offset. The partition is -1 if the input names none.
+// origin is where a record comes from. In a copy, line is the offset. Only a copy sets the partition.
 type origin struct {
 	line      int
 	partition int32
+	// buffer is nil unless the record's key and value may be overwritten after its delivery.
+	buffer *lineBuffer
 }
 
 // open connects. With manual, records go to the partitions that they name.
@@ -107,6 +109,9 @@ func (d *delivery) finish(r *kgo.Record, from origin, err error) {
 		_, err = d.echo.Write(recordjson.Append(nil, &written))
 	}
 	d.failed = cmp.Or(d.failed, err)
+	if from.buffer != nil {
+		lineBuffers.Put(from.buffer)
+	}
 }
 
 // fail keeps the first error: most often the rest fails alike.

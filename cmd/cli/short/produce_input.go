@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
 	"github.com/gregor-broker/gregor/cmd/cli"
@@ -42,6 +43,14 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	return &lineInput{lines: cli.NewLines(in, limit), separator: p.keys.separator, hasKeys: p.keys.areInInput()}
 }
 
+func originOfLatest(in input) origin {
+	from := origin{line: in.Line()}
+	if lines, ok := in.(*lineInput); ok {
+		from.buffer = lines.latest
+	}
+	return from
+}
+
 // withFileHint explains the error of an argument that is a file's name in place of a value.
 func withFileHint(err error, arguments []string) error {
 	if err != nil && len(arguments) > 0 {
@@ -76,18 +85,28 @@ type lineInput struct {
 	separator string
 	hasKeys   bool
 	number    int
+	// latest has the bytes of the latest record.
+	latest *lineBuffer
 }
+
+// lineBuffer belongs to a record until its delivery has finished. With large records, a new buffer for each line costs a sixth of the
+// command's CPU time.
+type lineBuffer struct{ bytes []byte }
+
+// A buffer is never nil, because an empty line is not a tombstone.
+var lineBuffers = sync.Pool{New: func() any { return &lineBuffer{[]byte{}} }}
 
 func (l *lineInput) Line() int { return l.number }
 
 func (l *lineInput) Next() (recordjson.Record, error) {
+	l.latest, _ = lineBuffers.Get().(*lineBuffer)
 	for {
 		l.number++
-		line, err := l.lines.Next()
+		line, err := l.lines.NextInto(l.latest.bytes)
 		if err != nil {
 			return recordjson.Record{}, atLine(l.number, err)
 		}
-		if len(line) > 0 || !l.hasKeys {
+		if l.latest.bytes = line; len(line) > 0 || !l.hasKeys {
 			r, err := splitKey(line, l.separator)
 			return r, atLine(l.number, err)
 		}

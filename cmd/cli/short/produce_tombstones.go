@@ -116,7 +116,7 @@ func (p *producer) sendTombstones(ctx context.Context, props cli.Properties, to 
 			sent[place] = true
 			r := recordjson.Record{Partition: place.partition, Key: recordjson.Data{Bytes: []byte(place.key)}}
 			r.Headers = slices.Concat(t.places[place], p.headers)
-			if err := to.send(ctx, toKafka(&r), origin{t.line, -1}); err != nil {
+			if err := to.send(ctx, toKafka(&r), origin{line: t.line}); err != nil {
 				return atLine(t.line, err)
 			}
 		}

@@ -38,6 +38,24 @@ func recordClient(t *testing.T, b *brokertest.Broker, opts ...kgo.Opt) *kgo.Clie
 	return client
 }
 
+// The command reuses the buffer of a written line, so the input is larger than what the client keeps unacknowledged.
+func TestLinesOfAllSizesKeepTheirContent(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t)
+	var lines strings.Builder
+	for i := range 30_000 {
+		size := []int{0, 7, 300, 1}[i%4]
+		if i%1000 == 2 {
+			size = 70_000 // more than one read
+		}
+		fmt.Fprintf(&lines, "%d\t%s\n", i, strings.Repeat(string(rune('a'+i%26)), size))
+	}
+	must(t, b.Addr(), lines.String(), `produce t -k \t`)
+	if must(t, b.Addr(), "", "consume t -k") != lines.String() {
+		t.Error("the records differ from the lines")
+	}
+}
+
 // TestRoundTripKeepsRecords writes and reads with another client, so that faults of the two commands cannot cancel out.
 func TestRoundTripKeepsRecords(t *testing.T) {
 	t.Parallel()

@@ -25,7 +25,7 @@ func TestValidationWithoutTheRegistry(t *testing.T) {
 		bystander.expect("warm", s.value("ok"), "")
 		v.expect("plain", "text", "")
 		time.Sleep(time.Minute)
-		bystander.expect("warm", s.value("ok"), "") // A quiet topic would share the first second of the outage.
+		bystander.expect("warm", s.value("ok"), "") // keeps the topic busy; the next test has a quiet one
 		c.Kill(3)
 
 		const roundTrips = 100 * time.Millisecond
@@ -59,6 +59,51 @@ func TestValidationWithoutTheRegistry(t *testing.T) {
 		c.Start(3)
 		v.leader.WantValues("cold", want...)
 	})
+}
+
+func TestValidationOfAQuietTopicWithoutTheRegistry(t *testing.T) {
+	const roundTrips = 100 * time.Millisecond
+	for name, c := range map[string]struct {
+		reports                bool
+		outageBefore, mostWait time.Duration
+	}{
+		"reject, as the outage begins": {mostWait: time.Second},
+		"reject, late in the outage":   {outageBefore: time.Minute, mostWait: time.Second},
+		"report":                       {reports: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withValidation(t, func(t *testing.T, cluster *clustertest.Cluster, v validating) {
+				settings, reason, incident := []string{validatesRecords}, "is cut off", "SCHEMA_VALIDATION_REJECTED.*is cut off"
+				if c.reports {
+					settings, reason, incident = append(settings, onlyReports), "", "SCHEMA_VALIDATION_REPORTED.*is cut off"
+				}
+				v.create("quiet", settings...)
+				known := v.register("quiet-value", "AVRO", `{"type":"fixed","name":"F","size":2}`)
+				v.expect("quiet", known.value("ok"), "")
+				time.Sleep(time.Minute)
+				unseen := v.register("quiet-value", "AVRO", `{"type":"fixed","name":"F","size":2,"aliases":["G"]}`)
+				cluster.Kill(3)
+				time.Sleep(c.outageBefore)
+
+				began := time.Now()
+				v.expect("quiet", known.value("ok"), "")
+				v.expect("quiet", known.value("x"), reason)
+				got := v.send("quiet", protocol.Record{Value: []byte(unseen.value("ok"))})
+				if want := map[bool]int16{false: kerr.NotEnoughReplicas.Code}[c.reports]; got.ErrorCode != want {
+					t.Errorf("a version that the broker has not seen: %+v", got)
+				}
+				if took := time.Since(began); took > c.mostWait+roundTrips {
+					t.Errorf("the batches have waited %v", took)
+				}
+				cluster.AwaitLine(incident)
+
+				cluster.Start(3)
+				if err := v.client.ProduceSync(t.Context(), &kgo.Record{Topic: "quiet", Value: []byte(unseen.value("ok"))}).FirstErr(); err != nil {
+					t.Errorf("after the outage: %v", err)
+				}
+			})
+		})
+	}
 }
 
 func TestValidRecordsSurviveRestartsAndAKill(t *testing.T) {

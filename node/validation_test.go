@@ -1,10 +1,12 @@
 package node_test
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -161,7 +163,8 @@ func TestValidationNamesTheInvalidRecordsOfABatch(t *testing.T) {
 
 func TestValidationOfWindowedKeys(t *testing.T) {
 	withValidation(t, func(t *testing.T, _ *clustertest.Cluster, v validating) {
-		const timestamp = "\x00\x00\x01\x9b\x76\xda\xa8\x00"
+		timestamp := string(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli())))
+		roundDouble := string(binary.LittleEndian.AppendUint64(nil, math.Float64bits(12.5)))
 		for topic, f := range map[string]struct{ level, format, schema, payload string }{
 			"avro":     {"record", "AVRO", centsInAvro, "\x80\x01"},
 			"protobuf": {"record", "PROTOBUF", `syntax = "proto3"; message Money { int32 cents = 1; }`, "\x00\x08\x40"},
@@ -173,7 +176,9 @@ func TestValidationOfWindowedKeys(t *testing.T) {
 			if f.level == "json" {
 				key = f.payload
 			}
-			for key, isValid := range map[string]bool{key + timestamp: true, key + timestamp + timestamp: true, key[:len(key)-1] + timestamp: false} {
+			for key, isValid := range map[string]bool{
+				key + timestamp: true, key + timestamp + timestamp: true, key[:len(key)-1] + timestamp: false, key + roundDouble: false,
+			} {
 				if got := v.send(topic, protocol.Record{Key: []byte(key)}); (got.ErrorCode == 0) != isValid {
 					t.Errorf("%s, %q: error code %d", topic, key, got.ErrorCode)
 				}

@@ -6,7 +6,7 @@ import "github.com/gregor-broker/gregor/protocol"
 type Inspector interface {
 	// Inspect gets the decompressed records of a well-formed batch, and must not keep them. Its error rejects the batch.
 	// Inspect may let other work go first, but must not wait for the network.
-	Inspect(records []byte, count int32) error
+	Inspect(records []byte, count int32, baseTimestamp int64) error
 	// Idle calls wait, which may block on another inspection or on a disk. The inspector must let other work run meanwhile.
 	Idle(wait func())
 }
@@ -28,7 +28,7 @@ func (w *recordWalk) inspected(b protocol.Batch, target protocol.Codec, opts *Ap
 	if err := w.run(b, r); err != nil {
 		return nil, err
 	}
-	if err := opts.Inspector.Inspect(payload.plain, b.Count()); err != nil {
+	if err := opts.Inspector.Inspect(payload.plain, b.Count(), b.BaseTimestamp()); err != nil {
 		return nil, err
 	}
 	if w.gaps || target != b.Codec() {

@@ -17,7 +17,7 @@ type slowInspector struct {
 	inspecting, idle atomic.Int32
 }
 
-func (s *slowInspector) Inspect([]byte, int32) error {
+func (s *slowInspector) Inspect([]byte, int32, int64) error {
 	s.inspecting.Add(1)
 	<-s.done
 	return nil

@@ -23,6 +23,8 @@ type inspection struct {
 	*Service
 	batch      handler.ProducedBatch
 	key, value part
+	// baseTimestamp is what the records' timestamp deltas count from.
+	baseTimestamp int64
 	// arrivedAfter is the number of the last request to the registry that began before the batch arrived.
 	arrivedAfter uint64
 	// isBackdated says that arrivedAfter accounts for the batch's time in the socket.
@@ -118,8 +120,9 @@ func (in *inspection) parts(yield func(*part) bool) {
 }
 
 // Inspect implements storage.Inspector.
-func (in *inspection) Inspect(records []byte, count int32) error {
+func (in *inspection) Inspect(records []byte, count int32, baseTimestamp int64) error {
 	in.dropCopy()
+	in.baseTimestamp = baseTimestamp
 	in.walk(records, count)
 	if in.batch.Settings.ReportOnly && in.needsRegistry() {
 		if in.keepCopy(records, count); in.copied == nil && (in.key.isOutdated || in.value.isOutdated) {
@@ -166,7 +169,7 @@ func (in *inspection) walk(records []byte, count int32) {
 		in.budget.Spend(recordCost)
 		worst, worstPart := in.judge(&in.value, record.Value, in.value.headerOf(&reader)), &in.value
 		if in.key.subjects != nil {
-			if key := in.judgeKey(record.Key, in.key.headerOf(&reader)); key.reason > worst.reason {
+			if key := in.judgeKey(record.Key, in.key.headerOf(&reader), in.baseTimestamp+record.TimestampDelta); key.reason > worst.reason {
 				worst, worstPart = key, &in.key
 			}
 		}

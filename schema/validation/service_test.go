@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -119,9 +120,9 @@ func record(id int32, payload string) protocol.Record {
 func (l *lab) produce(topic string, records ...protocol.Record) error {
 	payload := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{}, records)).Payload()
 	in := l.Inspect(handler.ProducedBatch{Settings: &l.settings, Sender: incident.Incident{Topic: topic, Client: l.client}, Job: &background.Job{}, Backlog: l.backlog})
-	err := in.Inspect(payload, int32(len(records)))
+	err := in.Inspect(payload, int32(len(records)), 0)
 	for err == handler.ErrNeedsRegistry && in.Await(l.t.Context()) == nil {
-		err = in.Inspect(payload, int32(len(records)))
+		err = in.Inspect(payload, int32(len(records)), 0)
 	}
 	in.End(err == nil || in.Rejected())
 	clear(payload) // The request's buffer is used again.
@@ -293,7 +294,7 @@ func TestAnOldSnapshotServesIfNoNewerOneComes(t *testing.T) {
 			withLab(t, func(t *testing.T, l *lab) {
 				id := l.register()
 				l.expect("", record(id, "ok"))
-				time.Sleep(time.Minute)
+				time.Sleep(unusedFor)
 				l.locked(func() { l.down = true })
 				l.settings.ReportOnly = c.reports
 				began := time.Now()
@@ -334,7 +335,9 @@ func TestOnlyAKeyMayEndWithAWindow(t *testing.T) {
 	withLab(t, func(t *testing.T, l *lab) {
 		l.settings.Key = config.ValidateRecord
 		id, at := l.register(), string(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli())))
-		key := func(payload string) protocol.Record { return protocol.Record{Key: record(id, payload).Value} }
+		key := func(payload string) protocol.Record {
+			return protocol.Record{Key: record(id, payload).Value, TimestampDelta: time.Now().UnixMilli()}
+		}
 		l.expect("", key("ok"), key("ok"+at), key("ok"+at+at))
 		for _, payload := range []string{"bad" + at, "ok" + at[1:], "ok" + at + at + at, "ok12345678", "ok12345678" + at, at} {
 			l.expect("is not ok", key(payload))
@@ -344,6 +347,41 @@ func TestOnlyAKeyMayEndWithAWindow(t *testing.T) {
 			t.Errorf("%d records are in doubt", got)
 		}
 	})
+}
+
+func TestAWindowIsNearItsRecordsTimestamp(t *testing.T) {
+	year := func(y int) int64 { return time.Date(y, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() }
+	at := func(y int) string { return string(binary.BigEndian.AppendUint64(nil, uint64(year(y)))) }
+	double := func(f float64) string { return string(binary.LittleEndian.AppendUint64(nil, math.Float64bits(f))) }
+	for name, c := range map[string]struct {
+		recordYear int
+		suffix     string
+		isWindow   bool
+	}{
+		"a copy with a new timestamp": {2027, at(2010), true},
+		"historical events":           {1985, at(1985), true},
+		"a long session":              {2027, at(2030) + at(2020), true},
+		"a session at the epoch":      {1970, at(1970) + at(1970), true},
+		"an unlimited window":         {2027, at(1970), true},
+		"the distant past":            {2027, at(2000), false},
+		"the distant future":          {2027, at(2050), false},
+		"a round double":              {2027, double(100), false},
+		"a double from a float":       {2027, double(float64(float32(19.99))), false},
+		"two doubles":                 {2027, double(1) + double(-2.5), false},
+		"two zeros":                   {2027, double(0) + double(0), false},
+		"a zero before a window":      {2027, double(0) + at(2027), false},
+		"a zero after a window":       {2027, at(2027) + double(0), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLab(t, func(t *testing.T, l *lab) {
+				l.settings.Key = config.ValidateRecord
+				r := protocol.Record{Key: record(l.register(), "ok"+c.suffix).Value, TimestampDelta: year(c.recordYear)}
+				if err := l.produce("t", r); (err == nil) != c.isWindow {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
 }
 
 func TestReportsCountEveryRecordWithoutWaiting(t *testing.T) {
@@ -455,7 +493,7 @@ func TestAllocationsDoNotGrowWithRecords(t *testing.T) {
 		batch := handler.ProducedBatch{Settings: &l.settings, Sender: incident.Incident{Topic: "t"}, Job: &background.Job{}}
 		allocations := testing.AllocsPerRun(100, func() {
 			in := l.Inspect(batch)
-			in.End(in.Inspect(payload, 100) == nil)
+			in.End(in.Inspect(payload, 100, 0) == nil)
 		})
 		if allocations > 2 && !testutil.Race {
 			t.Errorf("%v allocations for a batch", allocations)

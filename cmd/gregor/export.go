@@ -56,7 +56,8 @@ func newExportDiscard() *cobra.Command {
 	})
 	cmd.Long = `Removes the directories that gregor export has built, and the marker that keeps
 gregor from starting. It rejects an export on which Kafka has run, because that
-may be the live cluster: gregor import takes it over with all its records.`
+may be the live cluster: gregor import takes it over with all its records.
+It cannot see copies of the export, so check that Kafka has not run on one.`
 	cmd.Example = "  gregor export discard /etc/gregor/server.properties"
 	cmd.Flags().BoolVar(&markerOnly, "marker-only", false, "remove only the marker, also if Kafka has run; gregor then lacks all that Kafka has written")
 	return cmd

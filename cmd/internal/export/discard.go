@@ -10,13 +10,16 @@ import (
 
 const markerOnlyWay = "If no Kafka has records that you need, run gregor export discard --marker-only"
 
-// Discard removes a node's export, so that gregor can start again. It rejects an export that may be the live cluster.
+// Discard removes a node's export, so that gregor can start again. It rejects an export that shows signs of being the live cluster.
 func Discard(o Options) error {
 	return run(o, func(e *exporter) error {
 		if err := errors.Join(e.lock(), e.findMarkedOutputs()); err != nil {
 			return fmt.Errorf("nothing was removed: %w", err)
 		}
 		if len(e.dirs) == 0 {
+			if err := e.checkUnmarkedOutputs(); err != nil {
+				return fmt.Errorf("nothing was removed: %w", err)
+			}
 			return e.sayNoExport()
 		}
 		// After each of these steps, at most one copy can start, and the next export replaces what is left.
@@ -37,7 +40,8 @@ func Discard(o Options) error {
 		for _, d := range e.dirs {
 			e.say("removed the export in %s", d.To)
 		}
-		e.say("done. When the exports of all nodes are discarded, start gregor.")
+		e.say("Check that Kafka has not run on a copy of the export, which this command cannot see. If it has, import that cluster (docs/migration.md).")
+		e.say("Otherwise delete all copies, and start gregor when the exports of all nodes are discarded.")
 		return nil
 	})
 }
@@ -55,7 +59,7 @@ func RemoveMarker(o Options) error {
 		if !found {
 			return e.sayNoExport()
 		}
-		e.say("removed only the marker. gregor can start, without what Kafka has written. Never start Kafka on the export again.")
+		e.say("removed only the marker. gregor can start, without what Kafka has written. Never use both this node and its export.")
 		return nil
 	})
 }
@@ -66,6 +70,22 @@ func (e *exporter) sayNoExport() error {
 		return fmt.Errorf("%s does not exist. Use the configuration and the working directory of gregor's service", e.sources()[0])
 	}
 	e.say("The node is not marked as exported.")
+	return nil
+}
+
+// checkUnmarkedOutputs fails if the default destinations have an export. Without a marker, nothing proves that it is this node's.
+func (e *exporter) checkUnmarkedOutputs() error {
+	if err := e.findDirectories(); err != nil {
+		return err
+	}
+	for _, d := range e.dirs {
+		if state, err := e.stateOf(d.To, &report{}); err != nil {
+			return err
+		} else if state != outputEmpty && state != outputForeign {
+			return fmt.Errorf("%s has an export, but the node has no marker, as after release 0.8.0, so gregor can start. If Kafka has run on "+
+				"the export or on a copy, import that cluster to keep its records (docs/migration.md). Otherwise remove the directory", d.To)
+		}
+	}
 	return nil
 }
 

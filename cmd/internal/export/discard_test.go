@@ -66,6 +66,48 @@ func TestDiscardRejectsWhatMayBeTheLiveCluster(t *testing.T) {
 	}
 }
 
+func TestDiscardOnACopyLeavesTheOriginalsExport(t *testing.T) {
+	for name, step := range map[string]func(context.Context, Options) error{"finished": Single, "prepared": Prepare} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingle(t)
+			must(t, step(t.Context(), s.options(1)))
+			must(t, os.CopyFS(s.path("copy"), os.DirFS(s.path("1"))))
+			copied := s.options(1, "log.dirs="+s.path("copy"))
+			if rejected(t, Discard(copied), "was exported as "+realPath(s.path("1"))); !exists(s.path("copy/%s", node.ExportMarkerFile)) {
+				t.Error("a directory that was only moved could start beside its export")
+			}
+			if must(t, RemoveMarker(copied)); !s.isMarked(1) || !exists(s.path("1-kafka")) {
+				t.Fatal("the original has lost its marker or its export")
+			}
+			must(t, os.Symlink(s.path("1"), s.path("link")))
+			if must(t, Discard(s.options(1, "log.dirs="+s.path("link")))); exists(s.path("1-kafka")) {
+				t.Error("the export is left")
+			}
+		})
+	}
+}
+
+func TestDiscardNamesAnExportWithoutAMarker(t *testing.T) {
+	s := newSingle(t)
+	o := s.options(1)
+	must(t, Single(t.Context(), o))
+	must(t, os.Remove(s.path("1/%s", node.ExportMarkerFile))) // as release 0.8.0 leaves it
+	if rejected(t, Discard(o), "1-kafka has an export"); !exists(s.path("1-kafka/%s", metaFile)) {
+		t.Error("the export is gone, although nothing proves that it is this node's")
+	}
+	rejected(t, Single(t.Context(), o), "remove the directory")
+	must(t, os.RemoveAll(s.path("1-kafka")))
+	must(t, Discard(o))
+}
+
+func TestDiscardSaysThatItCannotSeeCopies(t *testing.T) {
+	s := newSingle(t)
+	must(t, Single(t.Context(), s.options(1)))
+	if must(t, Discard(s.options(1))); !strings.Contains(s.out.String(), "Check that Kafka has not run on a copy") {
+		t.Error(&s.out)
+	}
+}
+
 func TestDiscardNeedsTheStoppedNode(t *testing.T) {
 	s := newSingle(t)
 	must(t, Single(t.Context(), s.options(1)))

@@ -88,7 +88,7 @@ func (e *exporter) checkReplaceable(own *report) error {
 			return fmt.Errorf("%s has an outdated export, because gregor's files have changed since. Do not start Kafka on it. "+
 				"Remove the directory, and export all nodes again", d.To)
 		case state == outputFinished && !unfinished:
-			return fmt.Errorf("%s has a finished export. Start Kafka with %s, or run gregor export discard to export again", d.To, e.configFile())
+			return fmt.Errorf("%s has a finished export. Start Kafka with %s, or remove the directory to export again", d.To, e.configFile())
 		}
 	}
 	return nil

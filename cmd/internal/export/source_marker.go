@@ -26,14 +26,19 @@ func (e *exporter) existingSources() []string {
 	return slices.DeleteFunc(e.sources(), func(dir string) bool { return !exists(dir) })
 }
 
-// sourceMarkers returns the markers of the node's directories. They differ only after an interruption.
+// sourceMarkers returns the markers of the node's directories, and fails if one was written into another directory.
+// Their outputs differ only after an interruption.
 func (e *exporter) sourceMarkers() (all []node.ExportMarker, err error) {
 	for _, dir := range e.sources() {
-		m, err := node.ReadExportMarker(dir)
-		if err == nil {
-			all = append(all, m)
-		} else if !errors.Is(err, fs.ErrNotExist) {
+		switch m, err := node.ReadExportMarker(dir); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
 			return nil, err
+		case m.Dir != dir:
+			return nil, fmt.Errorf("%s was exported as %s, so it is a copy or has been moved. Only that path owns the export in %s",
+				dir, m.Dir, strings.Join(m.Outputs, ", "))
+		default:
+			all = append(all, m)
 		}
 	}
 	return all, nil
@@ -70,12 +75,8 @@ func (e *exporter) markSources(own *report) error {
 	for _, d := range e.dirs {
 		m.Outputs = append(m.Outputs, d.To)
 	}
-	data, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
 	for _, dir := range e.existingSources() {
-		if err := e.markSource(dir, data); err != nil && !e.Force {
+		if err := e.markSource(dir, m); err != nil && !e.Force {
 			return unmarkable(dir, err)
 		} else if err != nil {
 			e.say("warning: %s is not marked as exported, so make sure that gregor stays stopped: %v", dir, err)
@@ -84,7 +85,12 @@ func (e *exporter) markSources(own *report) error {
 	return nil
 }
 
-func (e *exporter) markSource(dir string, data []byte) error {
+func (e *exporter) markSource(dir string, m node.ExportMarker) error {
+	m.Dir = dir
+	data, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
 	// A release before 0.9.0 has left no barrier. The marker's write makes it durable.
 	if slices.ContainsFunc(e.dirs, func(d directory) bool { return d.HasLogs && realPath(d.From) == dir }) {
 		if err := errors.Join(node.KeepKafkaOut(dir), transfer.Own(filepath.Join(dir, node.KafkaBarrier), dir)); err != nil {

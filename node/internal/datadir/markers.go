@@ -23,6 +23,8 @@ const (
 
 // ExportMarker says where a node was exported to.
 type ExportMarker struct {
+	// Dir is the real path of the directory that got the marker. A copy of that directory has the marker, but does not own the outputs.
+	Dir string `json:"dir"`
 	// Outputs are the directories for Kafka.
 	Outputs []string `json:"outputs"`
 	// Source tells this export from another one in the same directories.
@@ -36,7 +38,7 @@ func ReadExportMarker(dir string) (m ExportMarker, err error) {
 	if err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(data, &m); err != nil || len(m.Outputs) == 0 {
+	if err := json.Unmarshal(data, &m); err != nil || m.Dir == "" || len(m.Outputs) == 0 {
 		return ExportMarker{}, fmt.Errorf("%s is damaged", name)
 	}
 	return m, nil

@@ -112,7 +112,8 @@ func (f *Forwarder) Forward(ctx context.Context, req *handler.ForwardRequest) <-
 		toSource[i] = &w.Write
 	}
 	request := source.Request{
-		Client: req.Conn, Writes: toSource, Timeout: min(max(req.Timeout, minTimeout), maxTimeout), Recheck: func() error { return f.readmit(req, writes) },
+		Client: req.Conn, Writes: toSource, Timeout: min(max(req.Timeout, minTimeout), maxTimeout),
+		Recheck: func() error { return f.readmit(req, writes) }, Abandoned: req.Abandoned,
 	}
 	awaitSource := f.producer.Send(request)
 	go func() {

@@ -27,6 +27,7 @@ const (
 
 var (
 	errSessionExpires = errors.New("the SASL session is about to expire")
+	errIdle           = errors.New("the connection was idle, and is retired")
 	errNoResponse     = errors.New("the source did not respond in time")
 )
 
@@ -42,6 +43,10 @@ type produceConn struct {
 	// The other fields are under producer.mu.
 	unsent, sent []*produceCall
 	mute         mute
+	// throttledUntil is the latest end of a throttle time.
+	throttledUntil time.Time
+	// sealed says that the socket is being reset; see produce_abandoned.go.
+	sealed bool
 	// timeout is that of the oldest request.
 	timeout *time.Timer
 }
@@ -87,10 +92,10 @@ func (c *produceConn) wakeWriter() {
 func (c *produceConn) run(ctx context.Context) {
 	defer c.abort(nil)
 	err := c.serve(ctx)
-	for errors.Is(err, errSessionExpires) {
+	for errors.Is(err, errSessionExpires) || errors.Is(err, errAbandoned) && c.dropAbandoned(ctx) == nil {
 		err = c.serve(ctx)
 	}
-	if err != nil {
+	if !errors.Is(err, errIdle) {
 		c.failAll(fmt.Errorf("broker %d: %w", c.broker, cmp.Or(context.Cause(ctx), err)))
 	}
 }
@@ -101,19 +106,25 @@ func (c *produceConn) failAll(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.retire(c)
-	for _, call := range c.sent {
-		failWrites(call.writes, err)
-		p.finish(call)
-	}
+	c.failSent(err)
 	for _, call := range c.unsent {
 		failWrites(call.writes, fmt.Errorf("%w: %w", ErrNotSent, err))
 		p.finish(call)
 	}
-	c.sent, c.unsent = nil, nil
+	c.unsent = nil
 	c.restartTimeout()
 }
 
-// serve uses one socket. It returns nil if the connection was idle, and is retired.
+// failSent needs producer.mu.
+func (c *produceConn) failSent(err error) {
+	for _, call := range c.sent {
+		failWrites(call.writes, err)
+		c.producer.finish(call)
+	}
+	c.sent = nil
+}
+
+// serve uses one socket. It returns why that socket has ended.
 func (c *produceConn) serve(ctx context.Context) error {
 	source := c.producer.source
 	to, err := source.broker(c.broker)
@@ -137,15 +148,23 @@ func (c *produceConn) serve(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(ctx, conn.close)() // ends a write that blocks
-	reading.Go(func() { end(c.readResponses(bufio.NewReader(conn.socket), version)) })
-	return c.writeRequests(ctx, conn, version)
+	stop := func(err error) {
+		if errors.Is(err, errAbandoned) {
+			discardOnClose(conn.socket)
+		}
+		end(err)
+	}
+	reading.Go(func() { stop(c.readResponses(bufio.NewReader(conn.socket), version)) })
+	reading.Go(func() { stop(c.watchAbandoned(ctx)) })
+	stop(c.writeRequests(ctx, conn, version))
+	return context.Cause(ctx)
 }
 
 func (c *produceConn) writeRequests(ctx context.Context, conn *conn, version int16) error {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.producer.clientID))
 	var frame []byte
 	for correlation := int32(0); ; correlation++ {
-		if busy, err := c.awaitRequest(ctx); !busy {
+		if err := c.awaitRequest(ctx); err != nil {
 			return err
 		}
 		if correlation != 0 && conn.expires() {
@@ -154,7 +173,9 @@ func (c *produceConn) writeRequests(ctx context.Context, conn *conn, version int
 		// The source's timeout is a little shorter, so that a slow partition does not cost the connection.
 		call := c.oldestUnsent()
 		frame = format.AppendRequest(frame[:0], newProduceRequest(version, call.writes, call.request.Timeout*9/10), correlation)
-		c.markSent()
+		if !c.markSent() {
+			return errAbandoned
+		}
 		if _, err := conn.socket.Write(frame); err != nil {
 			return err
 		}
@@ -164,8 +185,8 @@ func (c *produceConn) writeRequests(ctx context.Context, conn *conn, version int
 	}
 }
 
-// awaitRequest returns true when a request may be sent. It retires a connection that has been idle.
-func (c *produceConn) awaitRequest(ctx context.Context) (busy bool, _ error) {
+// awaitRequest returns nil when a request may be sent. It retires a connection that has been idle.
+func (c *produceConn) awaitRequest(ctx context.Context) error {
 	for ctx.Err() == nil {
 		pause := maxIdleTime
 		if oldest := c.oldestUnsent(); oldest != nil {
@@ -173,7 +194,7 @@ func (c *produceConn) awaitRequest(ctx context.Context) (busy bool, _ error) {
 				continue
 			}
 			if pause = c.sendPause(); pause == 0 {
-				return true, nil
+				return nil
 			}
 		}
 		select {
@@ -181,11 +202,11 @@ func (c *produceConn) awaitRequest(ctx context.Context) (busy bool, _ error) {
 		case <-ctx.Done():
 		case <-time.After(pause):
 			if pause == maxIdleTime && c.retireIfIdle() {
-				return false, nil
+				return errIdle
 			}
 		}
 	}
-	return false, context.Cause(ctx)
+	return context.Cause(ctx)
 }
 
 // awaitResponses keeps the requests on the next socket from overtaking those on this socket.
@@ -218,7 +239,9 @@ func (c *produceConn) readResponses(socket io.Reader, version int16) error {
 		if slices.ContainsFunc(call.writes, func(w *Write) bool { return kerr.IsRetriable(w.Err) }) {
 			c.producer.source.markStale()
 		}
-		c.finishOldest(throttle)
+		if c.finishOldest(throttle); c.sealIfAbandoned() {
+			return errAbandoned
+		}
 	}
 }
 
@@ -247,11 +270,15 @@ func (c *produceConn) oldestOf(queue *[]*produceCall) *produceCall {
 	return (*queue)[0]
 }
 
-func (c *produceConn) markSent() {
+func (c *produceConn) markSent() (ok bool) {
 	c.producer.mu.Lock()
 	defer c.producer.mu.Unlock()
+	if c.sealed {
+		return false
+	}
 	c.sent = append(c.sent, c.unsent[0])
 	c.unsent = slices.Delete(c.unsent, 0, 1)
+	return true
 }
 
 func (c *produceConn) finishOldest(throttle time.Duration) {

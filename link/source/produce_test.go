@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,4 +60,22 @@ func FuzzReadProduceResponse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestThrottledSocketHasTheRequestsOfOneClient(t *testing.T) {
+	ofAnn, ofBob := &produceCall{route: produceRoute{client: "ann"}}, &produceCall{route: produceRoute{client: "bob"}}
+	for name, test := range map[string]struct {
+		throttledAgo time.Duration
+		next         *produceCall
+		waits        bool
+	}{
+		"another client":        {time.Second, ofBob, true},
+		"the same client":       {time.Second, ofAnn, false},
+		"after the quota's end": {quotaLasts, ofBob, false},
+	} {
+		c := &produceConn{producer: &Producer{}, sent: []*produceCall{ofAnn}, unsent: []*produceCall{test.next}, throttledUntil: time.Now().Add(-test.throttledAgo)}
+		if pause := c.sendPause(); pause > 0 != test.waits {
+			t.Errorf("%s: the pause is %v", name, pause)
+		}
+	}
 }

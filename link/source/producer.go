@@ -46,6 +46,8 @@ type Request struct {
 	// Recheck is called while the request is waiting to be sent. An error withdraws the request, and becomes that of its writes and of
 	// the client's writes behind them.
 	Recheck func() error
+	// Abandoned reports that the client has gone without its response. It must not block, and is nil if the client expects none.
+	Abandoned func() bool
 }
 
 // Timing says how the source has delayed a Request.

@@ -117,6 +117,33 @@ func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
 	}
 }
 
+// The link sends a backlog at once while the source does not throttle, as between two throttle times of a lasting quota.
+func TestBacklogInTheSourcesSocketEndsWithItsProducer(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		const backlog = 12
+		f := newForwarding(t, c)
+		f.limitLink()
+		f.roundTrip.Store(int64(100 * time.Millisecond))
+		f.send(batchOf(-1, burst))
+		for range backlog {
+			f.send(batchOf(-1, burst[:15_000]))
+		}
+		f.awaitSent(1 + backlog)
+		f.wantOffsets(0)
+		f.must(f.conn.Close())
+		time.Sleep(100 * time.Second) // simulated time, in which the quota would admit much of the backlog
+		// On this network, only responses reveal a close: two to the producer, and two to the link.
+		if repeated := f.offsets("orders").HighWatermark - 1; repeated > 4 {
+			t.Errorf("the source has appended %d of the %d batches that the producer will send again", repeated, backlog)
+		}
+		f.conn = c.Dial(f.here.Addr(""))
+		end := f.offsets("orders").HighWatermark
+		f.send(batchOf(-1, "a"))
+		f.wantOffsets(end)
+		f.mustSwitch()
+	})
+}
+
 // A producer without idempotence may have any number of requests in flight, and the source handles them one at a time.
 func TestBacklogForASlowSourceDoesNotTimeOut(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {

@@ -15,5 +15,10 @@
 //   - Kafka does not start without meta.properties, which is written when all else is durable.
 //   - An output has a marker file from its first write to its last. Only a marked output is replaced, and only if no broker has run on it.
 //   - Only one copy can start. gregor's directories get a marker (source_marker.go) before the report or meta.properties exists, and
-//     lose it only when meta.properties is gone (discard.go), or on the operator's word.
+//     lose it only when meta.properties is gone (discard.go), or on the operator's word. Copies of an output are out of sight.
+//
+// A segment is also copied if a crash has torn it or left it without the journal's records, or if it has records that the partition's
+// next leader lacks. A dry run cannot know these segments, so the free space is checked again before they are copied, and a failed
+// export removes its temporary files. With its files in the page cache, a broker with 500 partitions of 1 GiB took 10 s (ExportVolume
+// in compat-tests/migration).
 package export

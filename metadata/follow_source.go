@@ -9,6 +9,8 @@ type SourceHistory struct {
 	// LostPartitions says that a restore of the source has lost partitions of the topic. If they are added again, they repeat their
 	// leader epochs, so that no fetch reveals the divergence.
 	LostPartitions bool `json:"lostPartitions,omitempty"`
+	// Replaces says that an earlier mirror topic had this name, so consumers may still have positions in that topic.
+	Replaces bool `json:"replaces,omitempty"`
 }
 
 // maxSourceEpochs bounds the size of a topic's record.

@@ -76,7 +76,8 @@ type Topic struct {
 	StrictSinceMs int64
 	// DefaultFactor says that nobody has chosen the replication factor, so that it grows with the cluster; see Image.DefaultFactor.
 	DefaultFactor bool
-	// BeganEmpty says that the topic has no record that is older than Created, unlike a topic from a link, an import or a bucket.
+	// BeganEmpty says that the topic has no record that is older than Created, unlike a topic from an import or a bucket.
+	// A mirror topic counts only if moved consumers may be waiting for it.
 	BeganEmpty bool
 	// Growth has the additions of partitions, in their order.
 	Growth []Growth

@@ -60,6 +60,8 @@ type copying struct {
 	firstCatchUp chan struct{}
 	// forwarded counts the batches that were forwarded to the source, and have no outcome yet.
 	forwarded map[forwardedKey]int
+	// emptyUntil is when the copy may begin, by environment.elapsed; see mirror_replaced.go.
+	emptyUntil time.Duration
 	// acknowledgements is that of the link. The counts start again when it changes.
 	acknowledgements int
 }
@@ -88,6 +90,9 @@ func (l *leadership) followLink() {
 	if l.copying == nil {
 		l.copying = &copying{sourceEnd: Unknown, firstEnd: Unknown, written: Unknown, truncatedAt: Unknown, caughtUp: l.env.elapsed()}
 		l.copying.firstCatchUp = make(chan struct{})
+		if l.state.replacesMirror && l.log.Load().LogEndOffset() == 0 {
+			l.copying.emptyUntil = l.env.elapsed() + emptyTime
+		}
 	}
 	if link.AcceptsLoss {
 		l.copying.lostAtSource = 0
@@ -147,8 +152,8 @@ func (l *leadership) checkMirrorAppend(origin storage.Origin) error {
 func (p *Partition) copiesIn() (epoch int32, ok bool) {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	_, err := p.leads()
-	return p.state.leaderEpoch, err == nil && p.state.link.Copies() && !p.keepsLostRecords()
+	l, err := p.leads()
+	return p.state.leaderEpoch, err == nil && p.state.link.Copies() && !p.keepsLostRecords() && !l.staysEmpty()
 }
 
 // takeFromSource is take for the leader of a shadow. The caller holds role.

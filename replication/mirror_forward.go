@@ -95,7 +95,7 @@ func (p *Partition) forwardingDelays() (sealed bool, firstCatchUp <-chan struct{
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return l.isSealed(), l.copying.firstCatchUp, l.copying.caughtUp + firstFetchTime - p.env.elapsed()
+	return l.isSealed(), l.copying.firstCatchUp, max(l.copying.caughtUp, l.copying.emptyUntil) + firstFetchTime - p.env.elapsed()
 }
 
 // HasProducer reports whether the log has a batch of a producer's epoch. The source of a mirror partition then checks that producer's

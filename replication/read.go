@@ -125,7 +125,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 			return res, nil
 		}
 	}
-	if o.Offset > res.LogEndOffset && p.state.ofSource() {
+	if o.Offset > res.LogEndOffset && p.mayBeAhead() {
 		return res, nil // it has read further at the source, and waits for the shadow
 	}
 	reading := p.beginRequest()

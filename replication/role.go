@@ -22,6 +22,7 @@ type assignment struct {
 	givingBack     bool
 	reassigning    bool
 	link           *metadata.Link
+	replacesMirror bool
 	moving         *metadata.Partition
 }
 
@@ -66,7 +67,7 @@ func (p *Partition) assign(a assignment) (changed bool, err error) {
 	s.replicas, s.isr, s.recovering, s.moving = a.replicas, a.isr, a.recovering, a.moving
 	s.givingBack, s.formerLeaders = a.givingBack, a.formerLeaders
 	wasOfSource, newLink := s.ofSource(), s.link != a.link
-	s.link = a.link
+	s.link, s.replacesMirror = a.link, a.replacesMirror
 	switched := wasOfSource && !s.ofSource()
 	newEpoch := s.leaderEpoch != oldEpoch
 	changed = p.isLeader() != wasLeader || p.isLeader() && newEpoch

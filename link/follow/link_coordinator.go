@@ -69,6 +69,8 @@ type linkCoordinator struct {
 	compared map[metadata.PartitionID]resumption
 	// sourceTopics are all topics that the source showed last, including those that the link does not copy.
 	sourceTopics map[metadata.ID]*source.Topic
+	// mirrored has the names of the present and recent mirror topics.
+	mirrored map[string]mirroredName
 	// sourceGroups are the groups that the source showed last.
 	sourceGroups []source.GroupOffsets
 	// acceptedAt is when the link coordinator first saw metadata.Link.AcceptsLoss.
@@ -83,7 +85,10 @@ type linkCoordinator struct {
 func (n *session) runLinkCoordinator(ctx context.Context) {
 	mine := func(img *metadata.Image) bool { return linkCoordinatorID(img) == n.o.NodeID }
 	service.RunWhile(ctx, n.o.Cluster, mine, func(held context.Context) {
-		d := &linkCoordinator{session: n, mirroredAt: time.Now(), clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]resumption{}}
+		d := &linkCoordinator{
+			session: n, mirroredAt: time.Now(), mirrored: map[string]mirroredName{},
+			clean: map[metadata.PartitionID]metadata.Cut{}, compared: map[metadata.PartitionID]resumption{},
+		}
 		d.publish(Findings{})
 		for held.Err() == nil {
 			d.turn(held)

@@ -26,6 +26,7 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 	for _, warning := range d.validationWithoutSchemas(in) {
 		f.addProblem("", "%s", warning)
 	}
+	d.rememberNames()
 	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
 	d.noteEpochs(ctx, link, in.view, f)
 	img := d.o.Cluster.Image()
@@ -51,7 +52,7 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 			continue
 		}
 		want := d.wanted(t, here, in, f)
-		want.Unsigned = unsigned[t.Name]
+		want.Unsigned, want.Replaces = unsigned[t.Name], here == nil && d.isCreatedAgain(ctx, in.view, t)
 		if img.IsShadow(here) && text.IsTrue(here.Configs[tieredKey]) && !text.IsTrue(want.Configs[tieredKey]) && d.o.Config.AllowsTieredTopics() {
 			want.Configs = d.endTiering(img, here, want.Configs, gathered(), f)
 		}

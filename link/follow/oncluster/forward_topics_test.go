@@ -5,12 +5,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -70,4 +75,118 @@ func TestForwardingFollowsATopicThatIsCreatedAgain(t *testing.T) {
 			f.mustSwitch()
 		})
 	}
+}
+
+// createAgain replaces the topic orders at the source, and fills it before the link can look.
+func (f *following) createAgain(values ...string) {
+	f.t.Helper()
+	old := f.here.Image().Topic("orders").ID
+	_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+	f.must(err)
+	f.source.CreateTopic("orders", 1, 1)
+	f.source.Produce("orders", values...)
+	f.cluster.Await("the new mirror topic", func(img *metadata.Image) bool { return img.Topic("orders") != nil && img.Topic("orders").ID != old })
+}
+
+// fetchAt reads orders by its name, as a consumer that has kept its position.
+func (f *forwarding) fetchAt(offset int64) kmsg.FetchResponseTopicPartition {
+	f.t.Helper()
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset, partition.PartitionMaxBytes = offset, 1<<20
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.Topics = 11, []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	f.sendAs("billing", req)
+	resp := &kmsg.FetchResponse{Version: req.Version}
+	_, err := protocol.ReadResponse(readFrame(f.conn)[4:], resp)
+	f.must(err)
+	return resp.Topics[0].Partitions[0]
+}
+
+func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
+	for name, play := range map[string]func(*forwarding){
+		"a running consumer is out of range, and either reset leads to the first record": func(f *forwarding) {
+			f.createAgain("x", "y", "z")
+			time.Sleep(2 * time.Second) // the consumer refreshes its metadata
+			if got := f.fetchAt(2); got.ErrorCode != kerr.OffsetOutOfRange.Code || f.offsets("orders").HighWatermark != 0 {
+				f.t.Errorf("the old position gets %v, and the log ends at %d", kerr.ErrorForCode(got.ErrorCode), f.offsets("orders").HighWatermark)
+			}
+			f.here.WantValues("orders", "x", "y", "z")
+		},
+		"a consumer that comes later does not wait for its old position": func(f *forwarding) {
+			f.createAgain("x")
+			f.reaches("orders", 1)
+			time.Sleep(time.Minute) // an idle partition hears nothing of its own from the source
+			if got := f.fetchAt(2); got.ErrorCode != kerr.OffsetOutOfRange.Code {
+				f.t.Errorf("the old position gets %v", kerr.ErrorForCode(got.ErrorCode))
+			}
+		},
+		"a consumer still waits for a mirror that is behind": func(f *forwarding) {
+			f.createAgain("x")
+			f.reaches("orders", 1)
+			f.setPaused(true)
+			f.source.Produce("orders", "y")
+			time.Sleep(5 * time.Second)
+			if got := f.fetchAt(2); got.ErrorCode != 0 {
+				f.t.Errorf("a position of the new topic gets %v", kerr.ErrorForCode(got.ErrorCode))
+			}
+		},
+		"a position stays in a topic that starts above 0, as after an undelete": func(f *forwarding) {
+			f.setPaused(true)
+			_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+			f.must(err)
+			f.source.CreateTopic("orders", 1, 1)
+			f.source.Produce("orders", "a", "b", "c")
+			_, err = f.admin(f.source).DeleteRecords(f.ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
+			f.must(err)
+			f.resume()
+			f.cluster.Await("the new mirror topic", func(img *metadata.Image) bool { return img.TopicByID(f.source.Image().Topic("orders").ID) != nil })
+			time.Sleep(2 * time.Second)
+			if got := f.fetchAt(2); got.ErrorCode != 0 || len(got.RecordBatches) == 0 {
+				f.t.Errorf("the position gets %v and %d bytes", kerr.ErrorForCode(got.ErrorCode), len(got.RecordBatches))
+			}
+		},
+		"a moved producer waits instead of failing": func(f *forwarding) {
+			f.createAgain("x")
+			time.Sleep(2 * time.Second)
+			f.send(batchOf(-1, "y"))
+			f.wantOffsets(1)
+		},
+		"a member that asks for its offset begins at 0": func(f *forwarding) {
+			f.commit(f.source, "billing", "orders", 0)
+			f.mustMove("billing", toGregor)
+			f.billingReads(f.here, "a")
+			f.createAgain("x", "y", "z")
+			f.wantFirstOffset("billing", "orders")
+		},
+		"a member also begins at 0 in a new topic for which it waits": func(f *forwarding) {
+			f.commit(f.source, "billing", "orders", 0)
+			f.mustMove("billing", toGregor)
+			member := f.client(f.here, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit())
+			f.must(member.PollRecords(f.ctx, 1).Err())
+			f.source.CreateTopic("refunds", 1, 1)
+			f.source.Produce("refunds", "x")
+			f.reaches("refunds", 1)
+			f.wantFirstOffset("billing", "refunds")
+		},
+	} {
+		clustertest.RunCase(t, name, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+			f := newForwarding(t, c)
+			f.source.CreateTopic("other", 1, 1)
+			f.source.Produce("orders", "a", "b")
+			f.reaches("other", 0)
+			f.reaches("orders", 2)
+			play(f)
+		})
+	}
+}
+
+func (f *following) wantFirstOffset(group, topic string) {
+	f.t.Helper()
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.Topics = group, []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
+	client := f.client(f.here)
+	clustertest.Soon(f.t, "the offset 0", func() bool {
+		resp, err := req.RequestWith(f.ctx, client)
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == 0
+	})
 }

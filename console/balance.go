@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -115,24 +114,8 @@ func seconds(n int64) string {
 	return ago(time.Duration(min(n, century)) * time.Second)
 }
 
-// Heals says when the replicas of a broker that is down or sick are rebuilt, or is empty.
-func (*balanceBody) Heals(b balance.BrokerStatus) string {
-	switch {
-	case b.HealsInSeconds == nil:
-		return ""
-	case b.Stranded > 0 && b.Stranded == b.Replicas:
-		return "cannot be healed"
-	case *b.HealsInSeconds > 0 && b.Stranded > 0:
-		return fmt.Sprintf("%s of %s replicas cannot be healed; healing begins in %s", number(b.Stranded), number(b.Replicas), seconds(*b.HealsInSeconds))
-	case *b.HealsInSeconds > 0:
-		return "healing begins in " + seconds(*b.HealsInSeconds)
-	case b.MovesOut == 0 && b.HealingHeld:
-		return "healing held back"
-	case b.MovesOut == 0 && b.Blocked > 0:
-		return "cannot be healed"
-	}
-	return "being healed"
-}
+// Heals is the state of a broker's healing, or empty.
+func (*balanceBody) Heals(b balance.BrokerStatus) string { return b.Healing(seconds) }
 
 // Why explains the reason of a move.
 func (*balanceBody) Why(reason balance.Reason) string {

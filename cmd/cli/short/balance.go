@@ -158,16 +158,8 @@ func upOrDown(b balance.BrokerStatus) string {
 	case condition != metadata.Healthy && condition != metadata.InMaintenance: // the next column has the mode
 		state = "up, " + text.OneLine(b.Condition)
 	}
-	switch {
-	case b.HealsInSeconds == nil:
-	case *b.HealsInSeconds > 0:
-		state += ", healed in " + roughly(*b.HealsInSeconds)
-	case b.MovesOut > 0:
-		state += ", being healed"
-	case b.HealingHeld:
-		state += ", healing held back"
-	case b.Blocked > 0:
-		state += ", cannot be healed"
+	if healing := b.Healing(roughly); healing != "" {
+		state += ", " + healing
 	}
 	return state
 }

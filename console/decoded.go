@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 )
@@ -37,13 +38,8 @@ func (v *visit) decode(r *record) {
 }
 
 // schemaHeader is the value of the last header that names a part's schema, or nil.
-func (r *record) schemaHeader(of part) (value []byte) {
-	for _, h := range r.Headers {
-		if string(h.Key) == of.header {
-			value = h.Value
-		}
-	}
-	return value
+func (r *record) schemaHeader(of part) []byte {
+	return decode.LastHeader(r.Headers, of.header, func(h protocol.RecordHeader) ([]byte, []byte) { return h.Key, h.Value })
 }
 
 // beginsLikeID says that the key or the value may name a schema.

@@ -61,6 +61,17 @@ const (
 	guidSize   = 16
 )
 
+// LastHeader returns the value of a record's last header with a name, or nil. The last one counts, because a serializer appends its
+// header to those that an application has passed on. parts returns a header's name and value.
+func LastHeader[H any, N string | []byte](headers []H, name string, parts func(H) (N, []byte)) (last []byte) {
+	for _, h := range headers {
+		if key, value := parts(h); string(key) == name {
+			last = value
+		}
+	}
+	return last
+}
+
 // Split finds the schema's id and the payload in a key or value. Header is the value of the header
 // that goes with it, or nil. If ok is false, no serializer of the registry wrote the record.
 func Split(data, header []byte) (id ID, payload []byte, ok bool) {

@@ -44,13 +44,8 @@ func (p Part) header() string {
 }
 
 // idHeader is the value of the header that names this part's schema, or nil.
-func (p Part) idHeader(r *recordjson.Record) (value []byte) {
-	for _, h := range r.Headers {
-		if h.Key == p.header() {
-			value = h.Value
-		}
-	}
-	return value
+func (p Part) idHeader(r *recordjson.Record) []byte {
+	return decode.LastHeader(r.Headers, p.header(), func(h recordjson.Header) (string, []byte) { return h.Key, h.Value })
 }
 
 // IDHeaders has a copy of the header that names this part's schema, if there is one.

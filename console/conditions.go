@@ -98,6 +98,9 @@ func (c conditions) areMet(queries pathSet) bool {
 // mixture explains why a field cannot be compared.
 func (q *query) mixture(field jsontext.Value) string {
 	found := text.ClipTo(string(field), 40)
+	if q.want.lacksDateOf(fieldText(field)) {
+		return fmt.Sprintf("%s has a date in some records, such as %s. Write the date before %s.", q.field, found, q.want.text)
+	}
 	if q.want.number != nil {
 		return fmt.Sprintf("%s is text in some records, such as %s, and text is neither greater nor less than a number.", q.field, found)
 	}

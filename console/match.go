@@ -2,7 +2,6 @@ package console
 
 import (
 	"bytes"
-	"encoding/hex"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -44,21 +43,28 @@ func matchValue(typed string) match {
 	if strings.TrimSpace(typed) == "" {
 		return nil
 	}
-	has := showing(typed)
-	return func(r *record) bool { return has(r.value()) }
+	has, wantsNull := showing(typed), strings.TrimSpace(typed) == nullText
+	return func(r *record) bool { return has(r.value()) || wantsNull && r.Value == nil }
 }
 
-// matchKey compares whole keys, as they are and as the console prints them: as JSON, as a number or as hex.
+// nullText is what the console prints for a missing key or value.
+const nullText = "null"
+
+// matchKey compares whole keys, as they are and as the console prints them: as JSON, as a number, as hex or as null.
 func matchKey(typed string) match {
 	want, trimmed := []byte(typed), strings.TrimSpace(typed)
+	asNumber := trimmed
 	if n, err := text.ParseNumber(typed, 64); err == nil {
-		trimmed = strconv.FormatInt(n, 10)
+		asNumber = strconv.FormatInt(n, 10)
 	}
-	asBytes, notHex := hex.DecodeString(strings.TrimSpace(typed))
+	asBytes, notHex := parseHex(typed)
 	asJSON := canonicalJSON(want)
 	asString, _ := json.Marshal(typed) // any string can be written
 	return func(r *record) bool {
-		if bytes.Equal(r.Key, want) || notHex == nil && bytes.Equal(r.Key, asBytes) && !readable(r.Key) {
+		if r.Key == nil {
+			return trimmed == nullText
+		}
+		if bytes.Equal(r.Key, want) || string(r.Key) == trimmed || notHex == nil && bytes.Equal(r.Key, asBytes) && !readable(r.Key) {
 			return true
 		}
 		if r.decodedKey.json != nil {
@@ -67,7 +73,7 @@ func matchKey(typed string) match {
 			}
 		}
 		n, isNumber := binaryNumber(r.Key)
-		return isNumber && n == trimmed || looksLikeJSON(asJSON) && bytes.Equal(canonicalJSON(r.Key), asJSON)
+		return isNumber && n == asNumber || looksLikeJSON(asJSON) && bytes.Equal(canonicalJSON(r.Key), asJSON)
 	}
 }
 
@@ -77,13 +83,20 @@ func canonicalJSON(b []byte) []byte {
 	return line
 }
 
-// matchHeader looks for a header by its name, or with name=value by both.
+// headerSeparators are between a header's name and its value: in a form, in Live, and in a row that is copied from a record's page.
+var headerSeparators = []string{"=", ":", ": ", "\t"}
+
+// matchHeader looks for a header by its name, or by its name and a text in its value. A name may have a separator too.
 func matchHeader(typed string) match {
-	name, value, both := strings.Cut(typed, "=")
-	name, has := strings.TrimSpace(name), showing(strings.TrimSpace(value))
+	byName := map[string]func([]byte) bool{strings.TrimSpace(typed): func([]byte) bool { return true }}
+	for _, separator := range headerSeparators {
+		if name, value, ok := strings.Cut(typed, separator); ok {
+			byName[strings.TrimSpace(name)] = showing(strings.TrimSpace(value))
+		}
+	}
 	return func(r *record) bool {
 		for _, h := range r.Headers {
-			if string(h.Key) == name && (!both || has(h.Value)) {
+			if has := byName[string(h.Key)]; has != nil && has(h.Value) {
 				return true
 			}
 		}

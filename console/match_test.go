@@ -23,6 +23,7 @@ func TestQueriesReadWhatTheConsolePrints(t *testing.T) {
 		"$.total > 1,000": false, "$.total < 1,000.25": true, "$.id > 49,990": false, "$.id == 31,337": true, "$.debt == −1,200": true,
 		"$.zip == 01234": true, "$.short == 01234": false, "$.zip == 1234": false, "$.zip < 2000": true,
 		"$.size > 2 MB": true, "$.size >= 2.5 MiB": false, "$.at == 2027-01-05 06:05:35.000 UTC": true, "$.list == [1,2]": true, `$.zip > "0"`: true,
+		"$.at > 06:58": false,
 	})
 }
 
@@ -42,9 +43,10 @@ func TestQueriesThatAreRefused(t *testing.T) {
 func TestComparingANumberWithTextIsPointedOut(t *testing.T) {
 	for search, want := range map[string]string{
 		`$.id > "5"`: "$.id is a number", "$.id == 1,5": "$.id is a number", "$.id > 2027-01-05": "$.id is a number", "$.name > 5": "$.name is text",
-		"$.id == 7": "", "$.id != null": "", "$.name == 5": "", "$.id contains 7": "",
+		"$.at > 06:58": "$.at has a date",
+		"$.id == 7":    "", "$.id != null": "", "$.name == 5": "", "$.id contains 7": "",
 	} {
-		if got := remarksOn(t, search, `{"id":7,"name":"ada"}`); !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if got := remarksOn(t, search, `{"id":7,"name":"ada","at":"2027-01-05T06:17:00Z"}`); !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", search, got, want)
 		}
 	}
@@ -78,6 +80,30 @@ func TestSearchFindsWhatThePagesPrint(t *testing.T) {
 	}
 	if matchValue("a,b")(&record{Value: []byte(`{"note": "a, b"}`)}) {
 		t.Error("a blank within a string was ignored")
+	}
+}
+
+func TestSearchFindsWhatIsCopiedFromABrowser(t *testing.T) {
+	trace := &record{Value: []byte("ERROR  no pay\r\n\tat Pay.java")}
+	order := &record{Key: []byte("c7"), Value: []byte(`{"id":7,"note":"a  b"}`), Headers: []protocol.RecordHeader{
+		{Key: []byte("trace"), Value: []byte("a=b: c")}, {Key: []byte("ce:id"), Value: []byte("9")},
+	}}
+	binary, tombstone := &record{Key: []byte("k"), Value: []byte{0, 1, 0xff, 0xfe, 16}}, &record{Key: []byte("k")}
+	for search, want := range map[[2]string]*record{
+		// A list shows each run of white space as one blank.
+		{inValue, "ERROR no pay at Pay"}: trace, {inValue, `7,"note":"a b"`}: order,
+		// A search field turns the line ends of a record's page into blanks.
+		{inValue, "ERROR  no pay \tat Pay"}: trace, {inValue, `"id": 7,   "note": "a  b"`}: order, {inValue, "01 ff  fe"}: binary,
+		{inValue, "no  pay"}: nil, {inValue, "null"}: tombstone, {inKey, "null"}: trace, {inKey, "c7\t"}: order,
+		{inHeader, "trace: a=b: c"}: order, {inHeader, "trace\ta=b"}: order, {inHeader, "trace=b: c"}: order, {inHeader, "trace: d"}: nil,
+		{inHeader, "ce:id"}: order, {inHeader, "ce:id: 9"}: order, {inHeader, "ce"}: nil,
+	} {
+		matches, err := newMatch(search[0], search[1], ignore)
+		for _, r := range []*record{trace, order, binary, tombstone} {
+			if err != nil || matches(r) != (r == want) {
+				t.Errorf("%q in %q: want %t, %v", search, r.Value, r == want, err)
+			}
+		}
 	}
 }
 

@@ -10,15 +10,15 @@ import (
 	"unicode/utf8"
 )
 
-// showing looks for a text in bytes, and in what the console prints for them: JSON on one line or indented, a number, or hex.
+// showing looks for a text in bytes, and in what the console prints for them: text or JSON with other blanks, a number, or hex.
 func showing(text string) func([]byte) bool {
 	has := containing(text)
-	inJSON, inBinary := showingAsJSON(text, has), showingAsBinary(text)
-	return func(b []byte) bool { return has(b) || inJSON(b) || inBinary(b) }
+	inFormatted, inBinary := showingFormatted(text, has), showingAsBinary(text)
+	return func(b []byte) bool { return has(b) || inFormatted(b) || inBinary(b) }
 }
 
-// showingAsJSON formats only the values that have all words of the text, because formatting changes nothing but the blanks between them.
-func showingAsJSON(text string, has func([]byte) bool) func([]byte) bool {
+// showingFormatted formats only the values that have all words of the text, because formatting changes nothing but the blanks between them.
+func showingFormatted(text string, has func([]byte) bool) func([]byte) bool {
 	const between = " \t:,{}[]"
 	if !strings.ContainsAny(text, between) {
 		return func([]byte) bool { return false }
@@ -27,18 +27,35 @@ func showingAsJSON(text string, has func([]byte) bool) func([]byte) bool {
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(between, r) }) {
 		words = append(words, containing(word))
 	}
+	hasBlank := strings.Contains(text, " ")
 	var line bytes.Buffer
 	return func(b []byte) bool {
-		if !looksLikeJSON(b) || slices.ContainsFunc(words, func(has func([]byte) bool) bool { return !has(b) }) {
+		isJSON := looksLikeJSON(b)
+		if !isJSON && !hasBlank || slices.ContainsFunc(words, func(has func([]byte) bool) bool { return !has(b) }) {
 			return false
 		}
-		line.Reset()
-		return json.Compact(&line, b) == nil && (has(line.Bytes()) || strings.Contains(text, " ") && has([]byte(indented(line.String()))))
+		if line.Reset(); isJSON && json.Compact(&line, b) == nil {
+			return has(line.Bytes()) || hasBlank && (has(asInList(line.Bytes())) || has(asPasted(indented(line.String()))))
+		}
+		return hasBlank && (has(asInList(b)) || has(asPasted(string(b))))
 	}
 }
 
+// asInList has one blank for each run of white space, as a browser shows it.
+func asInList(b []byte) []byte { return bytes.Join(bytes.Fields(b), []byte(" ")) }
+
+var lineEnds = strings.NewReplacer("\r\n", " ", "\n", " ")
+
+// asPasted is what a search field makes of several lines.
+func asPasted(lines string) []byte { return []byte(lineEnds.Replace(lines)) }
+
+// parseHex also reads the bytes of a dump, which have blanks between them.
+func parseHex(typed string) ([]byte, error) {
+	return hex.DecodeString(strings.Join(strings.Fields(typed), ""))
+}
+
 func showingAsBinary(text string) func([]byte) bool {
-	want, err := hex.DecodeString(text)
+	want, err := parseHex(text)
 	return func(b []byte) bool {
 		if n, ok := binaryNumber(b); ok && strings.Contains(n, text) {
 			return read(b, "", previewBytes).Kind == "number"

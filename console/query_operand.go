@@ -90,7 +90,7 @@ func isCode(digits string) bool {
 }
 
 // holds compares a field with the operand: numbers as numbers, dates and times of day as times, and all else as text. mixed says that one
-// of the two is a number and the other is text.
+// of the two is a number and the other is text, or that only the field has a date.
 func (q *query) holds(field jsontext.Value) (holds, mixed bool) {
 	if q.op == "" {
 		return true, false
@@ -99,11 +99,23 @@ func (q *query) holds(field jsontext.Value) (holds, mixed bool) {
 	if q.op == opContains {
 		return q.want.within(found), false
 	}
+	if q.want.lacksDateOf(found) {
+		return q.op == "!=", true
+	}
 	if order, ok := q.want.order(q.op, string(found), kind); ok {
 		return compared(q.op, order), false
 	}
 	isLiteral := !q.want.quoted && (q.want.text == "null" || q.want.text == "true" || q.want.text == "false")
 	return q.op == "!=", kind == '0' && q.want.number == nil && !isLiteral || kind == '"' && q.want.number != nil && isOrder(q.op)
+}
+
+// lacksDateOf says that the operand is a time of day, and the field a time with a date.
+func (o *operand) lacksDateOf(found []byte) bool {
+	if o.timeOfDay == nil {
+		return false
+	}
+	_, hasDate := text.ParseDate(string(found), time.UTC)
+	return hasDate
 }
 
 // order says whether a field is less or greater than the operand. Values of different kinds have no order.

@@ -59,6 +59,10 @@ func createTopic(v *visit) (string, error) {
 func (v *visit) newTopicSettings() (settings []kmsg.CreateTopicsRequestTopicConfig, _ error) {
 	lines := v.FormValue("settings")
 	if retention := v.trimmed("retention"); retention != "" {
+		// The field's name has no unit, and 7 milliseconds in place of 7 days would delete the records.
+		if n, err := text.ParseNumber(retention, 64); err == nil && n >= 0 {
+			return nil, fmt.Errorf("The retention needs a unit, as in %[1]s days or %[1]s ms.", retention)
+		}
 		lines += "\nretention.ms=" + retention
 	}
 	given := map[string]bool{}

@@ -130,3 +130,11 @@ func TestEmptyPartitionHasNoRangeOfOffsets(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+func TestHeadersAsJSONAreRejected(t *testing.T) {
+	w := newTimedWorld(t)
+	v := &visit{Request: &http.Request{Form: url.Values{"headers": {`{"token":"YQ=="}`}}}, site: w.site(), img: w.img}
+	if r, err := v.typedRecord("t"); err == nil {
+		t.Errorf("the record has the headers %q", r.Headers)
+	}
+}

@@ -124,7 +124,7 @@ func (v *visit) typedRecord(topic string) (r protocol.Record, err error) {
 			continue
 		}
 		header, value, ok := strings.Cut(line, "=")
-		if !ok {
+		if !ok || strings.HasPrefix(header, `{"`) { // Other tools take the headers as JSON.
 			return r, &failure{http.StatusBadRequest, "“" + line + "” is no header: name=value is expected."}
 		}
 		r.Headers = append(r.Headers, protocol.RecordHeader{Key: []byte(strings.TrimSpace(header)), Value: []byte(strings.TrimSpace(value))})

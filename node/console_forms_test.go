@@ -48,6 +48,8 @@ func TestNewTopicHasARetention(t *testing.T) {
 		u := startConsoleUser(t, c)
 		u.grant(topicRight(metadata.ACLAll, "n"))
 		u.sends("/ui/new-topic", "name=n&retention=3m", "“3m” is no value for retention.ms", `value="3m"`)
+		u.sends("/ui/new-topic", "name=n&retention=7", "The retention needs a unit", `value="7"`)
+		u.sends("/ui/new-topic", "name=n&retention=-1&settings=retention.ms=5", "two values for retention.ms")
 		u.sends("/ui/new-topic", "name=n&retention=1+week&settings=retention.ms=5", "two values for retention.ms")
 		u.sends("/ui/new-topic", "name=n&retention=3+Days&settings=retention.bytes=2+gb", "was created")
 		if got := u.node.Image().Topic("n").Configs; got["retention.ms"] != "259200000" || got["retention.bytes"] != "2000000000" {

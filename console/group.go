@@ -61,8 +61,7 @@ type groupBody struct {
 
 func showGroup(v *visit) (*view, error) {
 	name := v.FormValue("id")
-	row := groupRow{Name: name, Coordinator: v.coordinator(metadata.OffsetsTopic, name)}
-	d, err := v.describe(&row)
+	row, d, err := v.group(name)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +100,13 @@ var errNoGroup = &failure{http.StatusNotFound, "There is no group of this name."
 
 func errUnknownGroup(why string) error {
 	return &failure{http.StatusServiceUnavailable, "The state of this group is unknown: " + why}
+}
+
+// group finds a group by its name.
+func (v *visit) group(name string) (groupRow, *requests.Group, error) {
+	row := groupRow{Name: name, Coordinator: v.coordinator(metadata.OffsetsTopic, name)}
+	d, err := v.describe(&row)
+	return row, d, err
 }
 
 // describe asks the coordinator for a group, whose kind has to be found out first.

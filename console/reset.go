@@ -16,7 +16,6 @@ import (
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/internal/text"
-	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -74,16 +73,6 @@ func (v *visit) resetForm() resetForm {
 		ID: v.FormValue("id"), Topic: v.trimmed("topic"), PartitionList: v.trimmed("partitions"),
 		To: v.FormValue("to"), Value: v.trimmed("value"), Zone: v.FormValue("zone"),
 	}
-}
-
-// group finds a group by its name.
-func (v *visit) group(name string) (groupRow, *requests.Group, error) {
-	row := groupRow{Name: name, Coordinator: v.coordinator(metadata.OffsetsTopic, name)}
-	if row.Coordinator < 0 {
-		return row, nil, &failure{http.StatusNotFound, "No broker coordinates this group."}
-	}
-	d, err := v.describe(&row)
-	return row, d, err
 }
 
 // showReset is the form to move a group's offsets, with what would become of them.
@@ -306,7 +295,9 @@ func resetGroup(v *visit) (string, error) {
 }
 
 func deleteGroup(v *visit) (string, error) {
-	name := v.FormValue("id")
-	coordinator := requestor{v, v.coordinator(metadata.OffsetsTopic, name)}
-	return "/ui/groups?done=group-deleted", requests.DeleteGroups(v.Context(), coordinator, name)[name].Err
+	g, _, err := v.group(v.FormValue("id"))
+	if err != nil {
+		return "", err
+	}
+	return "/ui/groups?done=group-deleted", requests.DeleteGroups(v.Context(), requestor{v, g.Coordinator}, g.Name)[g.Name].Err
 }

@@ -27,8 +27,9 @@ const searchTime, searchBytes = time.Second, 64 << 20
 
 // open finds the places at which the scan begins or goes on.
 func (v *visit) open(plan scanPlan) *scan {
-	s := &scan{scanPlan: plan, v: v, until: v.site.o.Now().Add(searchTime), mostBytes: plan.bytes + searchBytes}
+	s := &scan{scanPlan: plan, v: v, mostBytes: plan.bytes + searchBytes}
 	spans, offsets := v.spans(plan.partitions), s.offsetsOfBound()
+	s.until = v.site.o.Now().Add(searchTime) // after the wait for a broker that hangs
 	for i, p := range plan.partitions {
 		log, hasSpan := spans[p]
 		offset, hasOffset := offsets[p]

@@ -119,10 +119,8 @@ type outage struct {
 	shown map[string][]string
 }
 
-// alwaysKnown are the brokers that respond, what changes by itself, and the rows of Live, which have no names. The list of a topic's
-// records has a notice about the partitions that it lacks.
-const alwaysKnown = `Broker [12]: State$|^/ui/brokers/1/ .*: \(state\)$|: (Seen|Disks|Volume|Disks used|Fullest disks|Requests|Rate)$|^/ui/live .*: Offset$|` +
-	`^/ui/topics/\w+ Time .*: \(empty list\)$`
+// alwaysKnown are the brokers that respond, what changes by itself, and the rows of Live, which have no names.
+const alwaysKnown = `Broker [12]: State$|^/ui/brokers/1/ .*: \(state\)$|: (Seen|Disks|Volume|Disks used|Fullest disks|Requests|Rate)$|^/ui/live .*: Offset$`
 
 var outages = map[string]outage{
 	"a broker hangs": {
@@ -133,6 +131,8 @@ var outages = map[string]outage{
 			"/ui/":        {"Broker 3 did not respond", "Brokers up at least 2 of 3", "Broker 3 Does not respond", "Groups at least"},
 			"/ui/groups":  {"at least 480"},
 			"/ui/clients": {"shop"},
+			// The wait for broker 3 does not shorten the list.
+			"/ui/topics/orders": {"50 records", "orders-0 cannot be read"},
 		},
 	},
 	"a broker is dead": {
@@ -148,6 +148,8 @@ var outages = map[string]outage{
 			"/ui/topics":     {"at least 500"},
 			"/ui/brokers":    {"cannot be healed"},
 			"/ui/brokers/3/": {"The settings are unknown"},
+
+			"/ui/topics/lonely": {"This list is unknown now. lonely-0 cannot be read"},
 		},
 	},
 	"the quorum is lost": {
@@ -199,7 +201,7 @@ func (c cluster) checkClaims(page string, healthy map[claim]string, o outage) {
 		c.t.Errorf("%s took %v", page, time.Since(began))
 	case strings.Contains(text, "Broker 1 did not respond"), o.settings != nil && strings.Contains(text, "Broker 2 did not respond"):
 		c.t.Errorf("%s blames a healthy broker: %s", page, text)
-	case !strings.Contains(markup, "</html>"), status == http.StatusNotFound && !regexp.MustCompile("unknown|No broker coordinates").MatchString(text):
+	case !strings.Contains(markup, "</html>"), status == http.StatusNotFound:
 		c.t.Errorf("%s has the status %d: %s", page, status, text)
 	}
 	if err := clustertest.Contains(text, o.shown[page]...); err != nil {
@@ -213,4 +215,30 @@ func (c cluster) checkClaims(page string, healthy map[claim]string, o outage) {
 			c.t.Errorf("%s is %q, which %s", place, now, why)
 		}
 	}
+}
+
+func TestGroupWithoutACoordinatorIsUnknownToItsForms(t *testing.T) {
+	simulate(t, clustertest.Options{Nodes: 3, Settings: []string{"offsets.topic.replication.factor=1"}}, func(t *testing.T, c cluster) {
+		c.CreateTopicOn("orders", [][]int32{{1}})
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("orders", 0, 0, -1)
+		admin := kadm.NewClient(c.Client())
+		var group string
+		for i := range 3 { // one for each coordinator
+			name := fmt.Sprint("group-", i)
+			c.must(admin.CommitAllOffsets(t.Context(), name, offsets))
+			if admin.FindGroupCoordinators(t.Context(), name)[name].NodeID == 3 {
+				group = name
+			}
+		}
+		c.Kill(3)
+		c.comesToShow("/ui/group?id="+group, "it has no coordinator")
+		c.shows("/ui/group/reset?id="+group, "The state of this group is unknown")
+		for _, path := range []string{"/ui/group/reset", "/ui/group/delete"} {
+			status, markup := c.Node(1).Do(http.MethodPost, path, "to=start&id="+group, "Content-Type", "application/x-www-form-urlencoded")
+			if text := textOf(markup); status != http.StatusServiceUnavailable || !strings.Contains(text, "Nothing was changed: The state of this group is unknown") {
+				t.Errorf("%s has the status %d: %s", path, status, text)
+			}
+		}
+	})
 }

@@ -118,10 +118,7 @@ func (f *liveForm) newestFailures(v *visit) []liveRow {
 	brokers := v.active()
 	rows := make([][]liveRow, len(brokers))
 	overlap.Limited(max(1, len(brokers)), brokers, func(i int, id int32) {
-		found, err := v.cluster().Failures(v.Context(), v.who, id, 0)
-		if err != nil {
-			v.notice("Errors of broker %d are missing: %s", id, reason(err))
-		}
+		found, _ := v.failuresOf(id, 0)
 		for _, one := range found {
 			if f.failure(&one) {
 				rows[i] = append(rows[i], liveRow{Time: one.Time, Failure: &one})
@@ -129,6 +126,30 @@ func (f *liveForm) newestFailures(v *visit) []liveRow {
 		}
 	})
 	return slices.Concat(rows...)
+}
+
+// noticeLeaderless names the partitions of the list that nobody can read.
+func (f *liveForm) noticeLeaderless(v *visit) {
+	var leaderless []string
+	for _, t := range v.img.Topics() {
+		for id, p := range t.Partitions {
+			if p.Leader < 0 && f.shows(v, t) {
+				leaderless = append(leaderless, fmt.Sprint(t.Name, "-", id))
+			}
+		}
+	}
+	if leaderless != nil {
+		v.notice("The records of partitions without a leader are missing: %s.", text.Few(leaderless))
+	}
+}
+
+// failuresOf asks a broker for its errors after the one with a number.
+func (v *visit) failuresOf(broker int32, after int64) (_ []Failure, responded bool) {
+	found, err := v.cluster().Failures(v.Context(), v.who, broker, after)
+	if err != nil {
+		v.notice("Errors of broker %d are missing: %s", broker, reason(err))
+	}
+	return found, err == nil
 }
 
 // latest is the special time of the record with the greatest timestamp.
@@ -140,15 +161,7 @@ func (f *liveForm) newestRecords(v *visit) (rows []liveRow, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	var leaderless []string
-	for p := range times {
-		if leader, _ := v.img.Topic(p.Topic).LeaderOf(p.ID); leader < 0 {
-			leaderless = append(leaderless, fmt.Sprint(p.Topic, "-", p.ID))
-		}
-	}
-	if leaderless != nil {
-		v.notice("The records of partitions without a leader are missing: %s.", text.Few(leaderless))
-	}
+	f.noticeLeaderless(v)
 	written := v.timesOf(times)
 	young := slices.SortedFunc(maps.Keys(written), func(a, b partition) int { return cmp.Compare(written[b], written[a]) })
 	s := search{v.open(scanPlan{partitions: young[:min(len(young), messagesShown)], back: true, upTo: true}), matchValue(f.Query)}

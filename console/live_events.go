@@ -106,14 +106,14 @@ func (s *Site) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
-	v.sendEvents(w, t.queue)
+	v.sendEvents(w, t)
 }
 
-// heartbeat keeps what lies between from taking the connection for dead, and finds out that
-// the viewer has gone.
-const heartbeat = 15 * time.Second
+// heartbeat is how often the viewer is told what the list lacks. That also keeps proxies from closing the connection, finds out that the
+// viewer has gone, and lets live.js notice a broker that hangs.
+const heartbeat = 5 * time.Second
 
-func (v *visit) sendEvents(w http.ResponseWriter, queue *liveQueue) {
+func (v *visit) sendEvents(w http.ResponseWriter, t *tail) {
 	flush := http.NewResponseController(w)
 	send := func(event string, data any) bool {
 		// The stream outlasts logins and passwords.
@@ -133,9 +133,9 @@ func (v *visit) sendEvents(w http.ResponseWriter, queue *liveQueue) {
 		case <-v.Context().Done():
 			return
 		case <-beat.C:
-			ok = send("beat", "")
-		case <-queue.arrived:
-			e := queue.take()
+			ok = send("beat", t.gaps())
+		case <-t.queue.arrived:
+			e := t.queue.take()
 			slices.Reverse(e.rows)
 			var lines strings.Builder
 			err := templates()["live"].ExecuteTemplate(&lines, "liverows", e.rows)

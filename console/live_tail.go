@@ -29,7 +29,18 @@ type tail struct {
 	mu sync.Mutex
 	// at are the next offsets. Partitions that are not in it came later, and are read from their beginning.
 	at map[metadata.PartitionID]int64
+	// notices are those of each poller's last poll.
+	notices map[poller][]string
 }
+
+// poller is a job of a tail, at one broker.
+type poller struct {
+	job    string
+	broker int32
+}
+
+// unplaced is in place of the next offset of a partition that had no responding leader when the tail began.
+const unplaced = -1
 
 const (
 	pollTime = time.Second
@@ -42,11 +53,14 @@ const (
 )
 
 func newTail(v *visit) (*tail, error) {
-	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}}
+	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}, notices: map[poller][]string{}}
 	var err error
-	t.poll(func(v *visit) {
+	t.poll(metadataPoller, func(v *visit) {
 		var times map[partition]int64
 		times, err = t.form.timesFor(v, requests.Latest)
+		for p := range times {
+			t.at[v.partitionID(p)] = unplaced
+		}
 		for p, offset := range v.dueOffsets(times) {
 			t.at[v.partitionID(p)] = offset
 		}
@@ -54,16 +68,54 @@ func newTail(v *visit) (*tail, error) {
 	return t, err
 }
 
+var metadataPoller = poller{job: "metadata"}
+
+// place lets unplaced partitions begin with the records that were written since the tail began. The fetch of one that stays unplaced
+// fails, so that the session begins anew.
+func (t *tail) place(v *visit, partitions []partition) {
+	latest, since := map[partition]int64{}, map[partition]int64{}
+	for _, p := range partitions {
+		if t.next(v.partitionID(p)) == unplaced {
+			latest[p], since[p] = requests.Latest, t.began.UnixMilli()-v.img.Topic(p.Topic).DeliveryDelayMs()
+		}
+	}
+	ends := v.dueOffsets(latest) // first, or a record between the two lookups would be skipped
+	for p, first := range v.offsetsAt(since) {
+		if next, known := ends[p]; known {
+			if first >= 0 {
+				next = min(first, next)
+			}
+			t.setNext(v.partitionID(p), next)
+		}
+	}
+}
+
 func (v *visit) partitionID(p partition) metadata.PartitionID {
 	return metadata.PartitionID{Topic: v.img.Topic(p.Topic).ID, Partition: p.ID}
 }
 
 // poll runs a step with the cluster as it is now, and gives up on a broker that hangs.
-func (t *tail) poll(step func(*visit)) {
+func (t *tail) poll(by poller, step func(*visit)) {
 	v := t.viewer
 	ctx, cancel := context.WithTimeout(v.Context(), pollTime+brokerTimeout)
 	defer cancel()
-	step(&visit{Request: v.WithContext(ctx), site: v.site, img: v.cluster().Image(), defaults: v.defaults, who: v.who, sees: v.sees})
+	now := &visit{Request: v.WithContext(ctx), site: v.site, img: v.cluster().Image(), defaults: v.defaults, who: v.who, sees: v.sees}
+	step(now)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.notices[by] = now.notices
+}
+
+// gaps says what the list lacks now. It is not nil.
+func (t *tail) gaps() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := []string{}
+	for _, notices := range t.notices {
+		all = append(all, notices...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 func (t *tail) isWatched() bool { return t.viewer.Context().Err() == nil }
@@ -80,6 +132,10 @@ func (t *tail) run() {
 			t.forgetDeleted(img, now)
 			img = now
 		}
+		t.poll(metadataPoller, func(v *visit) {
+			v.noticeOldMetadata()
+			t.form.noticeLeaderless(v)
+		})
 		for _, b := range img.Brokers() {
 			if !b.Fenced && !followed[b.ID] {
 				followed[b.ID] = true
@@ -126,7 +182,7 @@ func (t *tail) followRecords(broker int32) {
 	s, wanted := &session{}, matchValue(t.form.Query)
 	for t.isWatched() {
 		var ok bool
-		if t.poll(func(v *visit) { ok = t.fetch(v, broker, s, wanted) }); !ok {
+		if t.poll(poller{"records", broker}, func(v *visit) { ok = t.fetch(v, broker, s, wanted) }); !ok {
 			t.pause()
 		}
 	}
@@ -143,7 +199,11 @@ func (t *tail) fetch(v *visit, broker int32, s *session, wanted match) (ok bool)
 	if len(s.has) == 0 {
 		return false
 	}
+	t.place(v, s.moved)
 	resp, err := ask[*kmsg.FetchResponse](v, broker, t.request(v, s))
+	if err != nil {
+		v.noticeNoResponse(broker, err)
+	}
 	if ok = err == nil && resp.ErrorCode == 0; ok {
 		s.moved, ok = t.take(v, resp, wanted)
 	}
@@ -231,7 +291,9 @@ func (t *tail) take(v *visit, resp *kmsg.FetchResponse, wanted match) (moved []p
 	slices.SortStableFunc(rows, func(a, b liveRow) int { return a.Time.Compare(b.Time) })
 	t.queue.add(rows...)
 	for p, log := range v.spans(lost) { // The log may have lost its start or its end.
-		t.setNext(v.partitionID(p), min(max(t.next(v.partitionID(p)), log.Start), log.End))
+		if next := t.next(v.partitionID(p)); next != unplaced {
+			t.setNext(v.partitionID(p), min(max(next, log.Start), log.End))
+		}
 	}
 	return moved, ok && lost == nil
 }
@@ -265,14 +327,17 @@ func (t *tail) read(v *visit, topic *metadata.Topic, p *kmsg.FetchResponseTopicP
 func (t *tail) followFailures(broker int32) {
 	var last int64
 	for responded := false; t.isWatched(); t.pause() {
-		t.poll(func(v *visit) {
-			found, err := v.cluster().Failures(v.Context(), v.who, broker, last)
+		t.poll(poller{"errors", broker}, func(v *visit) {
+			if !slices.Contains(v.active(), broker) {
+				return
+			}
+			found, ok := v.failuresOf(broker, last)
 			for _, one := range found {
 				if last = one.Seq; (responded || !one.Time.Before(t.began)) && t.form.failure(&one) {
 					t.queue.add(liveRow{Time: one.Time, Failure: &one})
 				}
 			}
-			responded = responded || err == nil
+			responded = responded || ok
 		})
 	}
 }

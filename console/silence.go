@@ -114,13 +114,17 @@ func (v *visit) coordinatorsRespond(topic, what string) bool {
 	return v.leadersRespond(t)
 }
 
+func (v *visit) noticeOldMetadata() {
+	if v.outdated() {
+		v.notice("Broker %d reaches no quorum of controllers. Topics, leaders, replicas, settings and permissions are shown as it last knew them.", v.site.o.BrokerID)
+	}
+}
+
 // warningOfOldMetadata gives all pages a notice while the broker has no quorum.
 func warningOfOldMetadata(pages map[string]page) map[string]page {
 	for pattern, p := range pages {
 		pages[pattern] = func(v *visit) (*view, error) {
-			if v.outdated() {
-				v.notice("Broker %d reaches no quorum of controllers. Topics, leaders, replicas, settings and permissions are shown as it last knew them.", v.site.o.BrokerID)
-			}
+			v.noticeOldMetadata()
 			return p(v)
 		}
 	}

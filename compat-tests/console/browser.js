@@ -284,7 +284,12 @@ async function operate(open, bucket) {
   await page.locator("text=Nothing moves until you resume").waitFor();
   await lookAt(open, ["/", "/brokers", "/brokers/4/", "/brokers/4/drain"]);
   await submit(page, "", {}, "Start the drain", /drain was started/);
+  const watching = await open();
+  await watching.goto(site + "/brokers#balancer"); // A browser's own refresh would only scroll.
+  await watching.locator("text=Broker 4 is being drained").waitFor();
   await submit(page, "/brokers", {}, "Resume", /no longer paused/);
+  await watching.locator("text=The drain of broker 4 has finished").waitFor({ timeout: 120_000 });
+  assert.equal(watching.url(), site + "/brokers#balancer");
   await page.goto(site + "/brokers/4/");
   await reloadUntil(page, /Replicas\s+0\s/i);
   await submit(page, "", {}, "End the drain", /normal service/);

@@ -141,15 +141,25 @@ const scenarios = {
     for (const tab of tabs) await lists(tab, ["everywhere"]);
   },
 
-  async "a page refreshes although its address has a fragment"(page) {
-    // Any page can ask for a refresh, and a cluster of one broker has nothing to drain.
-    await page.route(site + "/brokers", async (route) => {
-      const response = await route.fetch();
-      await route.fulfill({ response, body: (await response.text()).replace("<title>", '<meta http-equiv="refresh" content="2"><title>') });
-    });
-    await page.goto(site + "/brokers#balancer");
-    for (let reloads = 0; reloads < 2; reloads++) await page.waitForEvent("load");
-    assert.equal(page.url(), site + "/brokers#balancer");
+  async "Live says that its broker hangs, and follows again"(page) {
+    create("hanging");
+    await follow(page, "topic=hanging");
+    await step("hang");
+    await page.locator("#live-state", { hasText: "does not answer" }).waitFor();
+    await step("wake");
+    await page.locator("#live-state", { hasText: "Following" }).waitFor();
+    produce("hanging", ["awake"]);
+    await lists(page, ["awake"]);
+  },
+
+  async "Live shows the stream's notices as text, until they end"(page) {
+    const beats = [["<b>Broker 2 did not respond"], []];
+    await page.route("**/live/events?*", (route) => route.fulfill({ contentType: "text/event-stream", body: `event: beat\ndata: ${JSON.stringify(beats[0])}\n\n` }));
+    await page.goto(site + "/live");
+    const note = page.locator("main > .note", { hasText: beats[0][0] });
+    await note.waitFor();
+    beats.shift();
+    await note.waitFor({ state: "detached" });
   },
 };
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +48,8 @@ func stepsOn(t *testing.T, broker *harness.Broker) http.Handler {
 	mux := http.NewServeMux()
 	for name, step := range map[string]func(context.Context) error{
 		"restart": func(context.Context) error { return errors.Join(broker.Stop(), broker.Start()) },
+		"hang":    func(context.Context) error { return syscall.Kill(broker.Pid(), syscall.SIGSTOP) },
+		"wake":    func(context.Context) error { return syscall.Kill(broker.Pid(), syscall.SIGCONT) },
 		"begin": func(ctx context.Context) error {
 			return errors.Join(transactor.BeginTransaction(), transactor.ProduceSync(ctx, &kgo.Record{Topic: "refunds", Value: []byte("refund")}).FirstErr())
 		},

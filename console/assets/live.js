@@ -55,9 +55,20 @@ function apply(change) {
   show();
 }
 
+// showGaps replaces the page's notes by what the list lacks now.
+function showGaps(gaps) {
+  const notes = [...document.querySelectorAll("main > .note")];
+  if (String(notes.map((note) => note.textContent)) === String(gaps)) return;
+  notes.forEach((note) => note.remove());
+  table.closest("section").before(...gaps.map((textContent) => Object.assign(document.createElement("p"), { className: "note warn", role: "status", textContent })));
+}
+
+// A broker that hangs keeps its connections open. One that runs sends a beat every five seconds.
+const silenceMillis = 15_000;
+
 // catchUp takes the list from a new copy of the page. Other records go, because they may be deleted or hide a gap. Errors stay.
 async function catchUp() {
-  const page = await fetched(location.href);
+  const page = await fetched(location.href, AbortSignal.timeout(silenceMillis));
   if (!page.querySelector("table[data-events]")) throw new Error("the page has no list");
   document.querySelectorAll("main > .note").forEach((note) => note.remove());
   addNotes(page, table.closest("section"));
@@ -94,12 +105,19 @@ function stream() {
     say(why);
     timer = setTimeout(stream, retryMillis);
   };
+  const awaitBeat = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => retry(unanswered), silenceMillis);
+  };
+  awaitBeat();
+  for (const type of ["begin", "beat", "rows"]) source.addEventListener(type, awaitBeat);
   const following = () => {
     pause.hidden = false;
-    if (source === events) say("Following all that is written, and the errors that clients are answered.");
+    if (source === events) say("Following what is written, and the errors that clients receive.");
   };
   source.addEventListener("begin", () => (changes = changes.then(catchUp).then(following, () => retry(unanswered))));
   source.addEventListener("rows", (event) => (changes = changes.then(() => apply(JSON.parse(event.data)))));
+  source.addEventListener("beat", (event) => (changes = changes.then(() => showGaps(JSON.parse(event.data)))));
   // A browser closes the stream after a rejection, or a redirect to a login page.
   source.addEventListener("error", () =>
     retry(source.readyState === EventSource.CLOSED ? "The list has stopped, perhaps because your login has expired. Reload the page." : unanswered));

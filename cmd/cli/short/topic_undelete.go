@@ -84,10 +84,10 @@ func printUndeleted(out, warnings io.Writer, done *backup.Undeleted) error {
 			"check its min.insync.replicas, and raise the factor when you have added brokers\n", text.OneLine(done.Topic), done.FormerReplicationFactor)
 	}
 	if done.OtherACLs {
-		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor kafka-acls --list\n", text.OneLine(done.Topic))
+		fmt.Fprintf(warnings, "warning: %s has other ACLs than its records had; check who may read it with gregor acl list\n", text.OneLine(done.Topic))
 	}
 	_, err := fmt.Fprintf(out, "Created %s from the restore point of %s.\n", text.OneLine(done.Topic), done.Time.UTC().Format(time.RFC3339))
-	fmt.Fprintf(out, "The topic has %d partitions and up to %d records.\n", done.Partitions, done.Records)
+	fmt.Fprintf(out, "The topic has %s and up to %s.\n", text.Count(done.Partitions, "partition"), text.Count(done.Records, "record"))
 	if done.Groups > 0 {
 		fmt.Fprintf(out, "It has brought the offsets of %s.\n", text.Count(done.Groups, "group"))
 	}
@@ -96,8 +96,7 @@ func printUndeleted(out, warnings io.Writer, done *backup.Undeleted) error {
 	}
 	if err == nil && done.RetentionMs != nil {
 		_, err = fmt.Fprintf(out, "The topic has retention.ms=-1, so that its old records do not expire at once. To resume retention, run:\n"+
-			"  gregor kafka-configs --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name %s --add-config retention.ms=%d\n",
-			text.OneLine(done.Topic), *done.RetentionMs)
+			"  gregor topic alter %s -c retention.ms=%d\n", text.OneLine(done.Topic), *done.RetentionMs)
 	}
 	return err
 }

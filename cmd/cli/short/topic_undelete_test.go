@@ -34,8 +34,8 @@ func TestTopicUndelete(t *testing.T) {
 	defer server.Close()
 	const past = "orders --as old --at 2026-12-24T17:30:00Z"
 	for _, c := range []struct{ args, out, warning, failure string }{
-		{args: "orders", out: "Created orders from the restore point of 2026-12-24T17:29:00Z.\nThe topic has 1 partitions and up to 0 records.\n"},
-		{args: past, out: "--entity-name old --add-config retention.ms=60000\n", warning: "warning: orders-0 is behind\n"},
+		{args: "orders", out: "Created orders from the restore point of 2026-12-24T17:29:00Z.\nThe topic has 1 partition and up to 0 records.\n"},
+		{args: past, out: "gregor topic alter old -c retention.ms=60000\n", warning: "warning: orders-0 is behind\n"},
 		{args: past + " -o json", out: `"behind":["orders-0 is behind"],"retentionMs":60000}` + "\n"},
 		{args: "orders --point 7 --skip-missing", out: "2 partitions and up to 5 records.\nPassed over: a newer one\n", warning: "warning: offset 3\n"},
 		{args: "wide", warning: "warning: wide has fewer replicas than its former replication factor of 3, because too few brokers are registered; " +

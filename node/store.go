@@ -67,9 +67,7 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 	}
 	const leastReserve = 32 << 20
 	o.ReserveBytes = max(o.QuotaBytes/4, leastReserve)
-	if v.IsSet("metadata.etcd.heartbeat.interval.ms") || v.IsSet("metadata.etcd.election.timeout.ms") {
-		o.Tick, o.Election = v.Duration("metadata.etcd.heartbeat.interval.ms"), v.Duration("metadata.etcd.election.timeout.ms")
-	}
+	o.Tick, o.Election = raftTimes(v)
 	if s.aclLimits.DependOnACLs() {
 		o.ACLs = s.takeEarlyACLs
 	}
@@ -82,6 +80,16 @@ func openStore(ctx context.Context, v *config.Values, q *quorum, port *controlle
 		o.Secured, o.ClearToo = s.listeners[q.listener.Name] != nil, v.Bool(nodeauth.AcceptPlaintext)
 	}
 	return etcd.Open(ctx, o)
+}
+
+// raftTimes shortens the default interval for a short timeout, because etcd needs five heartbeats in a timeout.
+func raftTimes(v *config.Values) (heartbeat, election time.Duration) {
+	const key = "metadata.etcd.heartbeat.interval.ms"
+	heartbeat, election = v.Duration(key), v.Duration("metadata.etcd.election.timeout.ms")
+	if !v.IsSet(key) {
+		heartbeat = min(heartbeat, election/5)
+	}
+	return heartbeat, election
 }
 
 // formsWithAllVoters is the default with a bucket: after a restore, a majority of the controllers is empty.

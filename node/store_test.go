@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509/pkix"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -22,6 +23,19 @@ func TestClusterWithABucketFormsWithAllVoters(t *testing.T) {
 	} {
 		if got := formsWithAllVoters(values(t, strings.Fields(lines)...)); got != want {
 			t.Errorf("%q: %t", lines, got)
+		}
+	}
+}
+
+func TestEachRaftTimeKeepsItsOwnDefault(t *testing.T) {
+	t.Parallel()
+	const heartbeat, election = "metadata.etcd.heartbeat.interval.ms=", "metadata.etcd.election.timeout.ms="
+	for lines, want := range map[string]string{
+		"": "50ms 300ms", heartbeat + "20": "20ms 300ms", election + "2000": "50ms 2s", election + "100": "20ms 100ms",
+		heartbeat + "200 " + election + "1200": "200ms 1.2s",
+	} {
+		if got := fmt.Sprint(raftTimes(values(t, strings.Fields(lines)...))); got != want {
+			t.Errorf("%q: %s, want %s", lines, got, want)
 		}
 	}
 }

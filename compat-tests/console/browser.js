@@ -125,6 +125,12 @@ function hardToRead() {
   }).map((cell) => cell.outerHTML);
 }
 
+// cutOff returns the names and values of a page that are wider than their place.
+function cutOff() {
+  const places = document.querySelectorAll("summary:has(> .name), .labelled td > div, td.clip.wide");
+  return [...places].filter((e) => e.checkVisibility() && e.scrollWidth > e.clientWidth).map((e) => e.outerHTML);
+}
+
 async function previewFollowsItsForm(open) {
   const reset = "/group/reset?id=billing&topic=orders&partitions=0";
   const page = await open({ timezoneId: "Asia/Kolkata" });
@@ -210,6 +216,15 @@ async function useForms(open) {
     await page.goto(site + at);
     await reloadUntil(page, expected);
     assert.deepEqual(await page.evaluate(hardToRead), [], at);
+  }
+  const long = "com.example.payments.authorisation_requests.version2.dead_letter_queue";
+  await page.request.post(site + "/new-topic", { form: { name: long } });
+  await page.request.post(`${site}/topics/${long}/write`, { form: { value: long, headers: "name=value" } });
+  for (const [at, expected] of [["/", /billing/], ["/clients", /dead_letter/], ["/topics/" + long, /1 record/]]) {
+    await page.goto(site + at);
+    await reloadUntil(page, expected);
+    await page.evaluate((name) => document.querySelectorAll("summary > .name").forEach((e) => (e.textContent = name)), long);
+    assert.deepEqual(await page.evaluate(cutOff), [], at);
   }
   await page.goto(site + "/groups");
   await page.click("thead >> text=Lag");

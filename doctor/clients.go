@@ -208,10 +208,28 @@ func (e *exam) reportUnknownTopic(severity diagnosis.Severity, topic, meant stri
 	if other := e.img.Collision(topic); other != "" && e.seesTopic(other) {
 		return f.cure("Correct the name in the application. The topic cannot be created, because its name collides with %s. See docs/topics.md", quoted(other))
 	}
-	if meant != "" {
+	if meant != "" && !e.img.Link().Reserves()(topic) {
 		return f.cure("If the application means %s, correct the name there. Otherwise, create the topic. See docs/topics.md#create-and-change-a-topic", meant)
 	}
-	return f.cureBy(cureUnknownTopic, command("topic create", topic))
+	return e.cureByCreation(f, topic)
+}
+
+// cureByCreation says where a missing topic must be created.
+func (e *exam) cureByCreation(f *finding, topic string) *finding {
+	link := e.img.Link()
+	if !link.Reserves()(topic) {
+		return f.cureBy(cureUnknownTopic, command("topic create", topic))
+	}
+	if follows, _ := link.Matcher(); !follows(topic) { // Reserves has checked the pattern
+		return f.cureBy("No topic is created automatically while a link forwards, and the link does not copy this topic. "+
+			"If the source cluster does not need its records, create it here:", command("topic create", topic))
+	}
+	source := "the source cluster"
+	if e.sees(theCluster) {
+		source += " at " + link.Servers[0]
+	}
+	return f.cure("Create it in %s, and the link copies it within seconds. Until the cutover, it is not created automatically. "+
+		"If the source has it, see gregor follow status.", source)
 }
 
 func (e *exam) reportError(severity diagnosis.Severity, s *incidentSum, a advice) *finding {

@@ -143,8 +143,8 @@ func (g *groupExam) checkSubscriptions() {
 		if t := g.img.Topic(name); t != nil {
 			partitions += len(t.Partitions)
 		} else {
-			g.reportGroup(diagnosis.Warning, "unknown-topic", []string{name}, "subscribes to the topic %s, which does not exist", quoted(name)).
-				ofKind(kindSubscription).cureBy(cureUnknownTopic, command("topic create", name))
+			f := g.reportGroup(diagnosis.Warning, "unknown-topic", []string{name}, "subscribes to the topic %s, which does not exist", quoted(name))
+			g.cureByCreation(f.ofKind(kindSubscription), name)
 		}
 	}
 	if g.roster.State != "Stable" || len(g.roster.Members) == 0 || partitions == 0 {

@@ -114,6 +114,7 @@ func (b *Broker) autoCreate(r *Request, names []string) map[string]int16 {
 		}
 		if awaited(name) {
 			missed[name] = kerr.LeaderNotAvailable.Code // some clients give up on a topic that stays unknown
+			b.noteAwaitedTopic(r, img.Link(), name)
 		} else {
 			topics = append(topics, b.newTopic(name))
 		}
@@ -158,6 +159,17 @@ func (b *Broker) autoCreate(r *Request, names []string) map[string]int16 {
 		b.Log.Info().Str("topic", first.Name).Err(first.Err).Int("topics", failed).Msg("automatic creation of topics failed")
 	}
 	return missed
+}
+
+// noteAwaitedTopic tells the log and the doctor what the response cannot. The client gets no fatal error, because the source may just
+// have created the topic.
+func (b *Broker) noteAwaitedTopic(r *Request, link *metadata.Link, name string) {
+	if metadata.IsInternal(name) {
+		return
+	}
+	in := r.incident(kerr.UnknownTopicOrPartition.Message)
+	in.Topic = name
+	b.Incidents.Add(in, "The topic is not created automatically, because the link "+link.Name+" leaves that to the source cluster at "+link.Servers[0]+".")
 }
 
 // minSegmentBytes is the lowest valid segment.bytes.

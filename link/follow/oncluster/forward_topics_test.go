@@ -2,6 +2,7 @@ package oncluster
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
@@ -38,6 +40,30 @@ func TestTopicsAreCreatedAtTheSourceWhileTheLinkForwards(t *testing.T) {
 		}
 		f.mustSwitch()
 		f.here.CreateTopic("shop-returns", 1, 1)
+	})
+}
+
+// The client gets no fatal error, because the source may just have created the topic.
+func TestDoctorSaysWhyATopicIsNotCreatedAutomatically(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		f := newFollowing(t, c)
+		f.here = c.Node(1)
+		f.add(follow.AddRequest{Topics: "shop-.*", Forward: true, AcceptedRisks: openRisks})
+		producer, written := f.client(f.here, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), make(chan error, 1)
+		producer.Produce(f.ctx, &kgo.Record{Topic: "shop-refunds"}, func(_ *kgo.Record, err error) { written <- err })
+		producer.Produce(f.ctx, &kgo.Record{Topic: "audit"}, nil)
+		findings := func() string {
+			var report diagnosis.Report
+			c.Get(1, diagnosis.ReportPath, &report)
+			return fmt.Sprint(report.Problems)
+		}
+		c.Eventually("the findings", func() error {
+			return clustertest.Contains(findings(), "shop-refunds", "Create it in the source cluster at "+f.source.Addr(""), "audit", "does not copy this topic")
+		})
+		f.source.CreateTopic("shop-refunds", 1, 1)
+		if f.must(<-written); strings.Contains(findings(), "shop-refunds") {
+			t.Errorf("the finding outlasts its cause: %s", findings())
+		}
 	})
 }
 

@@ -79,6 +79,8 @@ type Status struct {
 	Groups  metadata.LinkGroups `json:"groups"`
 	Rate    int64               `json:"rate"`
 	Lag
+	// AcceptsLoss says that the link discards what the source has lost, because it has just been resumed after that loss.
+	AcceptsLoss bool `json:"acceptsLoss,omitempty"`
 	// BytesPerSecond is what all brokers have copied lately.
 	BytesPerSecond int64         `json:"bytesPerSecond"`
 	Topics         []TopicStatus `json:"topics"`

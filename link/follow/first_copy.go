@@ -31,7 +31,7 @@ func (m *firstCopyMeter) secondsLeft(now time.Time, mirrors []replication.Shadow
 		if last, known := before[s.PartitionID]; known && last.End >= s.Start { // a jump to the source's log start copies nothing
 			m.gained += last.SourceEnd - last.End - lag
 		}
-		if s.NeverCaughtUp && lag > 0 {
+		if isInFirstCopy(s) && lag > 0 {
 			m.copying[s.PartitionID] = s
 			left += lag
 		}
@@ -44,6 +44,9 @@ func (m *firstCopyMeter) secondsLeft(now time.Time, mirrors []replication.Shadow
 	m.meter.Note(now, m.mostGained)
 	return m.meter.SecondsFor(left)
 }
+
+// isInFirstCopy is false for a partition that has stopped, although its new leader never catches up.
+func isInFirstCopy(s replication.Shadow) bool { return s.NeverCaughtUp && s.LostAtSource == 0 }
 
 // slowerOf combines the estimates of two brokers.
 func slowerOf(a, b int64) int64 {
@@ -62,7 +65,7 @@ func firstCopyOf(img *metadata.Image, r *reports) *FirstCopy {
 			continue
 		}
 		progress.RecordsDone += s.End - logStart(img, s)
-		if s.NeverCaughtUp && !t.Gone {
+		if isInFirstCopy(s) && !t.Gone {
 			progress.RecordsLeft += lagOf(s, ends[id]).RecordsBehind
 		}
 	}

@@ -49,7 +49,7 @@ func statusOf(img *metadata.Image, r *reports) *Status {
 	l := img.Link()
 	st := &Status{
 		Name: l.Name, State: l.State, Paused: l.Paused, Servers: l.Servers, Cluster: l.Cluster, Groups: l.Groups, Rate: l.Rate, Switch: l.Switch,
-		BytesPerSecond: r.bytesPerSecond, Strays: r.findings.Strays, MoreStrays: r.findings.MoreStrays,
+		BytesPerSecond: r.bytesPerSecond, Strays: r.findings.Strays, MoreStrays: r.findings.MoreStrays, AcceptsLoss: l.AcceptsLoss,
 		Topics: []TopicStatus{}, Parts: append([]Part{}, r.findings.Parts...), Troubles: slices.Concat([]Trouble{}, r.findings.Obstacles, r.findings.Troubles),
 	}
 	st.FirstCopy, st.Migration = firstCopyOf(img, r), migrationOf(img, r)

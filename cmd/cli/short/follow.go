@@ -156,17 +156,25 @@ func (f *following) change(cmd *cobra.Command, name string, change follow.Change
 	if err := f.ask(cmd.Context(), http.MethodPatch, linkPath(name), change, nil); err != nil {
 		return err
 	}
-	if (change.Paused != nil || change.Rate != nil) && f.hasCutOver(cmd.Context()) {
-		done = "has cut over and copies nothing more. Pausing and resuming affect only the search for late writes"
+	if change.Paused != nil || change.Rate != nil {
+		switch after := f.statusAfterChange(cmd.Context()); {
+		case after.State == metadata.LinkOwn:
+			done = "has cut over and copies nothing more. Pausing and resuming affect only the search for late writes"
+		case after.AcceptsLoss && change.Paused != nil && !after.Paused:
+			done = "copies again, and discards the records and offsets that the source has lost. The brokers keep these records as stray logs"
+		}
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), name, done)
 	return err
 }
 
-// hasCutOver is false if the state is unknown, because the change has succeeded all the same.
-func (f *following) hasCutOver(ctx context.Context) bool {
+// statusAfterChange is empty if the status is unknown, because the change has succeeded all the same.
+func (f *following) statusAfterChange(ctx context.Context) follow.Status {
 	var all links
-	return f.ask(ctx, http.MethodGet, "", nil, &all) == nil && len(all.Links) > 0 && all.Links[0].State == metadata.LinkOwn
+	if f.ask(ctx, http.MethodGet, "", nil, &all) != nil || len(all.Links) == 0 {
+		return follow.Status{}
+	}
+	return all.Links[0]
 }
 
 func (f *following) newPause(verb string, paused bool) *cobra.Command {

@@ -155,20 +155,28 @@ func TestFollowCommands(t *testing.T) {
 	}
 }
 
-func TestFollowDoesNotClaimToCopyAfterTheCutover(t *testing.T) {
+func TestFollowSaysWhatAChangeDoes(t *testing.T) {
 	t.Parallel()
-	broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			io.WriteString(w, `{"links":[{"name":"old","state":"own"}]}`)
-			return
+	const own, discarding = `"state":"own"`, `"state":"shadow","acceptsLoss":true`
+	for _, c := range []struct{ status, line, want string }{
+		{own, "resume old", "copies nothing more"},
+		{own, "pause old", "copies nothing more"},
+		{own, "rate old 1MB", "copies nothing more"},
+		{discarding, "resume old", "discards the records"},
+		{discarding, "rate old 1MB", "copies up to"},
+		{`"state":"shadow"`, "resume old", "is no longer paused"},
+	} {
+		broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				io.WriteString(w, `{"links":[{"name":"old",`+c.status+`}]}`)
+				return
+			}
+			w.WriteHeader(http.StatusNoContent)
+		}))
+		if out, failure := runFollow(t.Context(), broker.URL, c.line, nil, io.Discard); failure != "" || !strings.Contains(out, c.want) {
+			t.Errorf("%s prints %q and fails with %q", c.line, out, failure)
 		}
-		w.WriteHeader(http.StatusNoContent)
-	}))
-	defer broker.Close()
-	for _, line := range []string{"resume old", "pause old", "rate old 1MB"} {
-		if out, failure := runFollow(t.Context(), broker.URL, line, nil, io.Discard); failure != "" || !strings.Contains(out, "copies nothing more") {
-			t.Errorf("%s prints %q and fails with %q", line, out, failure)
-		}
+		broker.Close()
 	}
 }
 

@@ -72,7 +72,9 @@ func TestStandbyKeepsTheRecordsThatItsSourceHasLost(t *testing.T) {
 			leader := f.cluster.Image().Topic("orders").Partitions[0].Leader
 			f.cluster.Stop(leader)
 			f.here = f.cluster.Node(f.cluster.Running()[0])
+			f.source.Produce("orders", "w", "x", "y", "z")
 			f.troubled("orders", hasStopped)
+			f.until("a lag that is no first copy", func(st *follow.Status) bool { return st.RecordsBehind > 0 && st.FirstCopy == nil })
 			f.here.WantValues("orders", "a", "b", "c")
 		},
 		"equal log ends allow no cutover, and the link stays": func(f *following) {

@@ -22,6 +22,8 @@ type Cut struct {
 	EpochsBelow int32 `json:",omitempty"`
 	// Start is the log start. It is set only for settling, and is not stored.
 	Start int64 `json:"-"`
+	// Fork is set only for settling, if the groups' offsets were copied beyond a loss at the source. It is not stored.
+	Fork *Fork `json:"-"`
 }
 
 type cutoverRecord struct {

@@ -19,7 +19,7 @@ func linkedWorld(t *testing.T) *world {
 // copyOffsets returns the number of records that were written.
 func (w *world) copyOffsets(group string, offsets ...Copied) int {
 	written := len(w.log)
-	w.apply(w.s.CopyOffsets(w.now, w.ticket(), map[string][]Copied{group: offsets}))
+	w.apply(w.s.CopyOffsets(w.now, w.ticket(), map[string][]Copied{group: offsets}, nil))
 	return len(w.log) - written
 }
 
@@ -41,7 +41,7 @@ func TestCutoverMovesCopiedOffsetsIntoTheirLogs(t *testing.T) {
 	w.copyOffsets("g", Copied{Topic: "t", Offset: 500}, Copied{Topic: "t", Partition: 1, Offset: 5}, Copied{Topic: "u", Offset: 500})
 	trial.Group = metadata.TrialPrefix + "g"
 	w.apply(w.s.OffsetCommit(w.now, w.ticket(), trial, Sender{}))
-	lowered := responseTo[int](w, w.s.SettleOffsetsWithin(w.now, w.ticket(), map[string][]int64{"t": {10, 10}}, map[string][]int64{"t": {100, 100}}))
+	lowered := responseTo[int](w, w.s.SettleOffsetsWithin(w.now, w.ticket(), map[string][]int64{"t": {10, 10}}, map[string][]int64{"t": {100, 100}}, nil))
 	wantEqual(t, "lowered offsets", lowered, 1)
 	wantPrinted(t, "the copied group", w.s.committed("g"), "map[t:map[0:100 1:10] u:map[0:500]]")
 	wantPrinted(t, "the group that runs here", w.s.committed(trial.Group), "map[t:map[0:500]]")
@@ -50,15 +50,15 @@ func TestCutoverMovesCopiedOffsetsIntoTheirLogs(t *testing.T) {
 func TestLinkFindsOffsetsInTopicsThatAreGoneOrAbsent(t *testing.T) {
 	w := linkedWorld(t)
 	w.commitTo("t", outsider, 1)
-	wantPrinted(t, "at first", slices.Concat(w.s.GroupsInGoneTopics(), w.s.AbsentTopics()), "[]")
+	wantPrinted(t, "at first", slices.Concat(w.s.GroupsWithKeptOffsets(nil), w.s.AbsentTopics()), "[]")
 	w.commitTo("gone", outsider, 2)
 	w.commitTo("absent", outsider, 3)
-	wantPrinted(t, "groups in gone topics", w.s.GroupsInGoneTopics(), "[g]")
+	wantPrinted(t, "groups in gone topics", w.s.GroupsWithKeptOffsets(nil), "[g]")
 	wantPrinted(t, "absent topics", w.s.AbsentTopics(), "[absent]")
 
 	w = linkedWorld(t)
 	w.shareBeat("a", 0, false, "gone")
-	wantPrinted(t, "share groups in gone topics", w.s.GroupsInGoneTopics(), "[g]")
+	wantPrinted(t, "share groups in gone topics", w.s.GroupsWithKeptOffsets(nil), "[g]")
 }
 
 func TestCommittedOffsetsLeaveOutFormerTopics(t *testing.T) {

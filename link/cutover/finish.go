@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/txn"
 	"github.com/gregor-broker/gregor/coordinator/txn/reconcile"
 	"github.com/gregor-broker/gregor/metadata"
@@ -39,6 +40,19 @@ func startsOf(img *metadata.Image, cutoverOffsets []metadata.Cut) mirrorEnds {
 	return endsOf(img, starts)
 }
 
+func forksOf(img *metadata.Image, cutoverOffsets []metadata.Cut) group.Forks {
+	forks := group.Forks{}
+	for _, c := range cutoverOffsets {
+		if t := img.TopicByID(c.Topic); t != nil && c.Fork != nil {
+			if forks[t.Name] == nil {
+				forks[t.Name] = map[int32]*metadata.Fork{}
+			}
+			forks[t.Name][c.Partition] = c.Fork
+		}
+	}
+	return forks
+}
+
 // Settle implements follow.Coordinators.
 func (c *Coordinators) Settle(ctx context.Context, cutoverOffsets []metadata.Cut) (aborted, lowered int, err error) {
 	img := c.Controller.Image()
@@ -59,7 +73,7 @@ func (c *Coordinators) Settle(ctx context.Context, cutoverOffsets []metadata.Cut
 		}
 	}
 	if l := img.Link(); l.HoldsGroups() && l.Switch.Now { // after an exact cut the offsets are as good as at the source
-		if lowered, err = c.lowerOffsets(ctx, img, startsOf(img, cutoverOffsets), endsOf(img, cutoverOffsets)); err != nil {
+		if lowered, err = c.lowerOffsets(ctx, img, cutoverOffsets); err != nil {
 			return aborted, lowered, fmt.Errorf("lowering offsets: %w", err)
 		}
 	}

@@ -22,10 +22,12 @@ const offsetsAtOnce = 20_000
 type copyRequest struct {
 	linkAt
 	Groups []follow.GroupOffsets `json:"Groups"`
+	// Kept are the partitions whose offsets stay as they are.
+	Kept []metadata.PartitionID `json:"Kept,omitempty"`
 }
 
 // CopyOffsets implements follow.Coordinators.
-func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOffsets) error {
+func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOffsets, kept []metadata.PartitionID) error {
 	link := c.Controller.Image().Link()
 	if !link.HoldsGroups() || link.Groups != metadata.GroupsByOffsets {
 		return errors.New("the cluster has no link that copies offsets")
@@ -47,7 +49,7 @@ func (c *Coordinators) CopyOffsets(ctx context.Context, groups []follow.GroupOff
 		requests := map[int32]copyRequest{}
 		for size := 0; len(groups) > 0 && size < offsetsAtOnce; groups = groups[1:] {
 			leader, _ := topic.LeaderOf(img.ShardIn(topic, groups[0].Group))
-			requests[leader] = copyRequest{linkAt{Link: link.ID, Revision: img.ChangedAt()}, append(requests[leader].Groups, groups[0])}
+			requests[leader] = copyRequest{linkAt{Link: link.ID, Revision: img.ChangedAt()}, append(requests[leader].Groups, groups[0]), kept}
 			size += 1 + len(groups[0].Offsets)
 		}
 		_, err := copyOffsetsCall.AskEach(ctx, c.Calls, requests)
@@ -62,20 +64,24 @@ func (c *Coordinators) copyOffsets(ctx context.Context, q copyRequest) (done boo
 	if err != nil || topic == nil {
 		return false, errNotHeld
 	}
-	kept, err := c.deleteOutdated(ctx, q, img, topic)
+	kept := group.Kept{}
+	for _, id := range q.Kept {
+		kept[id] = true
+	}
+	remaining, err := c.deleteOutdated(ctx, q, img, topic, kept)
 	errs := []error{err}
 	byShard := map[int32][]follow.GroupOffsets{}
-	for _, g := range kept {
+	for _, g := range remaining {
 		shard := img.ShardIn(topic, g.Group)
 		if g.Share {
-			errs = append(errs, c.deleteUnlistedShares(ctx, q.linkAt, shard, g), c.copyShareOffsets(ctx, q.linkAt, shard, g))
+			errs = append(errs, c.deleteUnlistedShares(ctx, q.linkAt, shard, g, kept), c.copyShareOffsets(ctx, q.linkAt, shard, g, kept))
 			continue
 		}
 		byShard[shard] = append(byShard[shard], g)
 	}
 	_, err = changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(byShard)), func(shard int32) runtime.Handler[*group.Shard] {
 		return func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.CopyOffsets(now, t, offsetsToCopy(c.Controller.Image().Link(), byShard[shard]))
+			return s.CopyOffsets(now, t, offsetsToCopy(c.Controller.Image().Link(), byShard[shard]), kept)
 		}
 	})
 	return true, errors.Join(append(errs, err)...)
@@ -98,10 +104,10 @@ func offsetsToCopy(link *metadata.Link, groups []follow.GroupOffsets) map[string
 }
 
 // copyShareOffsets has a share group begin where it stands at the source, as an administrator would.
-func (c *Coordinators) copyShareOffsets(ctx context.Context, at linkAt, shard int32, g follow.GroupOffsets) error {
+func (c *Coordinators) copyShareOffsets(ctx context.Context, at linkAt, shard int32, g follow.GroupOffsets, kept group.Kept) error {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
-	states, err := c.movedShares(ctx, shard, g)
+	states, err := c.movedShares(ctx, shard, g, kept)
 	if err != nil || len(states) == 0 {
 		return err
 	}
@@ -121,7 +127,7 @@ func (c *Coordinators) shareDriver(ctx context.Context, at linkAt, shard int32, 
 }
 
 // movedShares lists the partitions of a share group whose state here is not the source's.
-func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.GroupOffsets) (states []group.ShareState, _ error) {
+func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.GroupOffsets, kept group.Kept) (states []group.ShareState, _ error) {
 	v, err := c.Groups.Call(ctx, shard, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
 		return s.ShareOffsets(now, t, g.Group)
 	})
@@ -131,7 +137,7 @@ func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.Gr
 	made, img := v.(map[metadata.ID][]int32), c.Controller.Image()
 	for _, o := range g.Offsets {
 		t := img.Topic(o.Topic)
-		if !img.IsShadow(t) || t.Gone || o.Offset < 0 || !img.HasPartition(o.Topic, o.Partition) {
+		if !img.IsShadow(t) || o.Offset < 0 || !img.HasPartition(o.Topic, o.Partition) || kept.Has(t, o.Partition) {
 			continue
 		}
 		if slices.Contains(made[t.ID], o.Partition) {
@@ -150,18 +156,20 @@ func (c *Coordinators) movedShares(ctx context.Context, shard int32, g follow.Gr
 
 type lowerRequest struct {
 	linkAt
-	Groups []int32    `json:"Groups"`
-	Shares []int32    `json:"Shares"`
-	Starts mirrorEnds `json:"Starts"`
-	Ends   mirrorEnds `json:"Ends"`
+	Groups []int32     `json:"Groups"`
+	Shares []int32     `json:"Shares"`
+	Starts mirrorEnds  `json:"Starts"`
+	Ends   mirrorEnds  `json:"Ends"`
+	Forks  group.Forks `json:"Forks,omitempty"`
 }
 
-// lowerOffsets has all coordinators lower what lies beyond the ends, and counts that. They also raise what lies below the starts.
-func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, starts, ends mirrorEnds) (lowered int, _ error) {
+// lowerOffsets has all coordinators lower what lies beyond the ends or the forks, and counts that. They also raise what lies below the starts.
+func (c *Coordinators) lowerOffsets(ctx context.Context, img *metadata.Image, cutoverOffsets []metadata.Cut) (lowered int, _ error) {
+	starts, ends, forks := startsOf(img, cutoverOffsets), endsOf(img, cutoverOffsets), forksOf(img, cutoverOffsets)
 	groups, shares := reconcile.ShardsByLeader(img.Topic(metadata.OffsetsTopic)), reconcile.ShardsByLeader(img.Topic(metadata.ShareStateTopic))
 	requests := map[int32]lowerRequest{}
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(groups)), maps.Keys(shares)) {
-		requests[id] = lowerRequest{linkIn(img), groups[id], shares[id], starts, ends}
+		requests[id] = lowerRequest{linkIn(img), groups[id], shares[id], starts, ends, forks}
 	}
 	counts, err := lowerOffsetsCall.AskEach(ctx, c.Calls, requests)
 	for _, count := range counts {
@@ -177,13 +185,16 @@ func (c *Coordinators) lowerOffsetsHere(ctx context.Context, q lowerRequest) (lo
 	}
 	groups, groupErr := changeShards(ctx, c, q.linkAt, c.Groups, q.Groups, func(int32) runtime.Handler[*group.Shard] {
 		return func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
-			return s.SettleOffsetsWithin(now, t, q.Starts, q.Ends)
+			return s.SettleOffsetsWithin(now, t, q.Starts, q.Ends, q.Forks)
 		}
 	})
 	endOf := func(k share.Key) (int64, bool) {
 		t := img.TopicByID(k.Topic)
 		if t == nil || !img.Link().Holds(k.Group) || k.Partition < 0 || int(k.Partition) >= len(q.Ends[t.Name]) {
 			return 0, false
+		}
+		if fork := q.Forks[t.Name][k.Partition]; fork != nil { // no leader epoch tells which records a share group has seen
+			return fork.Offset, true
 		}
 		return q.Ends[t.Name][k.Partition], true
 	}

@@ -22,18 +22,18 @@ import (
 
 // groupsHere is what the shards know of the groups in a request.
 type groupsHere struct {
-	isShare, inGoneTopic map[string]bool
+	isShare, keepsOffsets map[string]bool
 }
 
-func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic) (groupsHere, error) {
-	type lists struct{ shares, inGoneTopics []string }
+func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic, kept group.Kept) (groupsHere, error) {
+	type lists struct{ shares, withKept []string }
 	shards := map[int32]bool{}
 	for _, g := range q.Groups {
 		shards[img.ShardIn(topic, g.Group)] = true
 	}
 	responses, err := changeShards(ctx, c, q.linkAt, c.Groups, slices.Sorted(maps.Keys(shards)), func(int32) runtime.Handler[*group.Shard] {
 		return func(s *group.Shard, _ time.Time, t runtime.Ticket) runtime.Result {
-			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: lists{s.ShareGroups(), s.GroupsInGoneTopics()}}}}
+			return runtime.Result{Replies: []runtime.Reply{{Ticket: t, Response: lists{s.ShareGroups(), s.GroupsWithKeptOffsets(kept)}}}}
 		}
 	})
 	here := groupsHere{map[string]bool{}, map[string]bool{}}
@@ -44,8 +44,8 @@ func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *m
 		for _, id := range r.(lists).shares {
 			here.isShare[id] = true
 		}
-		for _, id := range r.(lists).inGoneTopics {
-			here.inGoneTopic[id] = true
+		for _, id := range r.(lists).withKept {
+			here.keepsOffsets[id] = true
 		}
 	}
 	return here, nil
@@ -53,25 +53,25 @@ func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *m
 
 // deleteOutdated deletes the copies of groups that the source has deleted, or has created again with another type. It returns the groups
 // whose offsets are to be copied. A gone mirror topic keeps its offsets as it keeps its records, although the source deletes both.
-// So a deleted group with such offsets is returned as a group without offsets in the other topics.
-func (c *Coordinators) deleteOutdated(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic) (kept []follow.GroupOffsets, _ error) {
-	here, err := c.describeGroups(ctx, q, img, topic)
+// So does a kept partition. A deleted group with such offsets is returned as a group without offsets in the other partitions.
+func (c *Coordinators) deleteOutdated(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic, kept group.Kept) (remaining []follow.GroupOffsets, _ error) {
+	here, err := c.describeGroups(ctx, q, img, topic, kept)
 	var outdated []follow.GroupOffsets
 	for _, g := range q.Groups {
-		if g.Deleted && here.inGoneTopic[g.Group] {
+		if g.Deleted && here.keepsOffsets[g.Group] {
 			g = follow.GroupOffsets{Group: g.Group, Share: here.isShare[g.Group]}
 		}
 		if g.Deleted || g.Share != here.isShare[g.Group] {
 			outdated = append(outdated, g)
 		}
 		if !g.Deleted {
-			kept = append(kept, g)
+			remaining = append(remaining, g)
 		}
 	}
 	if err != nil {
-		return kept, err
+		return remaining, err
 	}
-	return kept, reconcile.SideBySide(len(outdated), func(i int) error {
+	return remaining, reconcile.SideBySide(len(outdated), func(i int) error {
 		id := outdated[i].Group
 		if err := c.deleteGroup(ctx, q.linkAt, img.ShardIn(topic, id), outdated[i], here.isShare[id]); err != nil {
 			return fmt.Errorf("deleting the group %q: %w", id, err)
@@ -104,7 +104,7 @@ func (c *Coordinators) deleteGroup(ctx context.Context, at linkAt, shard int32, 
 }
 
 // deleteUnlistedShares deletes a share group's states in the topics in which it has no start offset at the source.
-func (c *Coordinators) deleteUnlistedShares(ctx context.Context, at linkAt, shard int32, g follow.GroupOffsets) error {
+func (c *Coordinators) deleteUnlistedShares(ctx context.Context, at linkAt, shard int32, g follow.GroupOffsets, kept group.Kept) error {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
 	v, err := c.Groups.Call(ctx, shard, func(s *group.Shard, now time.Time, t runtime.Ticket) runtime.Result {
@@ -115,8 +115,9 @@ func (c *Coordinators) deleteUnlistedShares(ctx context.Context, at linkAt, shar
 	}
 	var unlisted []metadata.ID
 	img := c.Controller.Image()
-	for id := range v.(map[metadata.ID][]int32) {
-		if t := img.TopicByID(id); img.IsShadow(t) && !t.Gone && !slices.ContainsFunc(g.Offsets, func(o follow.Offset) bool { return o.Topic == t.Name }) {
+	for id, partitions := range v.(map[metadata.ID][]int32) {
+		t := img.TopicByID(id)
+		if img.IsShadow(t) && !kept.Has(t, partitions...) && !slices.ContainsFunc(g.Offsets, func(o follow.Offset) bool { return o.Topic == t.Name }) {
 			unlisted = append(unlisted, id)
 		}
 	}

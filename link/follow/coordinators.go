@@ -15,10 +15,11 @@ type Coordinators interface {
 	// Sleepers reports on this broker's standby shards.
 	Sleepers(ctx context.Context) []Sleeper
 	// CopyOffsets makes the offsets of groups those given, wherever they are coordinated. It is for metadata.GroupsByOffsets.
-	CopyOffsets(ctx context.Context, groups []GroupOffsets) error
+	// It neither changes nor deletes the offsets in the partitions of kept.
+	CopyOffsets(ctx context.Context, groups []GroupOffsets, kept []metadata.PartitionID) error
 	// Settle ends whatever cannot continue after the mirror topics were cut at the offsets in ends. It aborts all
 	// transactions that are open in the mirror topics or in a standby shard, completes the transactions
-	// that were decided, and lowers committed offsets that lie beyond the ends.
+	// that were decided, and lowers committed offsets that lie beyond the ends, or that a fork makes doubtful.
 	Settle(ctx context.Context, ends []metadata.Cut) (aborted, lowered int, err error)
 }
 

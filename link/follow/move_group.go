@@ -81,6 +81,9 @@ func (s *Service) MoveGroup(ctx context.Context, name string, r MoveGroupRequest
 	}
 	// A group that cannot move must not be frozen, not even for a moment.
 	plan, err := way.plan(ctx)
+	if err == nil {
+		err = m.checkNoneStopped(ctx, plan.offsets)
+	}
 	if err == nil && !r.DryRun {
 		plan, err = m.run(ctx, way)
 	}
@@ -237,7 +240,7 @@ func (m *groupMove) planReturn(ctx context.Context) (*movePlan, error) {
 }
 
 func (m *groupMove) commitHere(ctx context.Context, offsets []Offset) error {
-	if err := m.o.Coordinators.CopyOffsets(ctx, []GroupOffsets{{Group: m.group, Offsets: offsets, Arriving: true}}); err != nil {
+	if err := m.o.Coordinators.CopyOffsets(ctx, []GroupOffsets{{Group: m.group, Offsets: offsets, Arriving: true}}, nil); err != nil {
 		return fmt.Errorf("the group stays at the source, because its offsets cannot be stored here: %w", err)
 	}
 	return nil

@@ -40,10 +40,14 @@ func (d *linkCoordinator) copyOffsets(ctx context.Context, synced *source.View) 
 	if unknown == nil {
 		deleted, unknown = d.deletedGroups(ctx, groups) // first: coordinators that are made just now could not answer
 	}
-	if err := d.o.Coordinators.CopyOffsets(ctx, slices.Concat(groups, deleted)); err != nil {
+	var unconfirmed []metadata.PartitionID
+	if len(groups)+len(deleted) > 0 {
+		unconfirmed = d.unconfirmedMirrors(ctx)
+	}
+	if err := d.o.Coordinators.CopyOffsets(ctx, slices.Concat(groups, deleted), unconfirmed); err != nil {
 		return fmt.Errorf("The offsets of groups cannot be stored: %w", err)
 	}
-	return cmp.Or(unknown, d.checkReservedNames(groups))
+	return cmp.Or(unknown, d.checkReservedNames(groups), checkAllCopied(d.o.Cluster.Image(), unconfirmed))
 }
 
 // readOffsets returns the offsets that the source tells, and remembers them for the status and for a failover.

@@ -78,6 +78,10 @@ func (d *linkCoordinator) adoptOffsets(ctx context.Context, img *metadata.Image,
 	positions := d.sourcePositions(img)
 	for i, p := range positions {
 		s := r.mirrors[metadata.PartitionID{Topic: p.TopicID, Partition: p.Partition}]
+		if fork := forkOf(s, logStart(img, s), s.End, s.EpochsBelow); fork.Misleads(p.Offset, p.LeaderEpoch) {
+			p.Offset, p.LeaderEpoch = fork.Offset, -1
+			positions[i] = p
+		}
 		// The offset may be older than the log's start, or after a failover newer than its end. A consumer that is out of range skips to the end.
 		if within := min(max(p.Offset, logStart(img, s)), s.End); within != p.Offset {
 			positions[i].Offset, positions[i].LeaderEpoch = within, -1

@@ -461,7 +461,11 @@ func (d *linkCoordinator) finishCutover(ctx context.Context, link *metadata.Link
 		if !told {
 			return fmt.Errorf("Transactions and offsets are not settled yet: %s-%d has no leader here that responds", t.Name, id.Partition)
 		}
-		ends = append(ends, metadata.Cut{PartitionID: id, Offset: img.Cut(id), Start: logStart(img, s)})
+		end := metadata.Cut{PartitionID: id, Offset: img.Cut(id), Start: logStart(img, s)}
+		if link.Groups == metadata.GroupsByLog {
+			end.Fork = forkOf(s, end.Start, end.Offset, img.EpochAtCut(id)+1)
+		}
+		ends = append(ends, end)
 	}
 	aborted, lowered, err := d.o.Coordinators.Settle(ctx, ends)
 	// A later attempt finds some of the same transactions again, but no offset that was lowered.

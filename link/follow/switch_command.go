@@ -164,8 +164,7 @@ func addLosses(img *metadata.Image, r *reports) {
 		}
 	}
 	if lost := lostAtSource(img, r); lost != "" {
-		losses = append(losses, Trouble{Partition: -1, What: lost + " Offsets that groups have committed there since may refer to other records, " +
-			"so check them before the consumers start."})
+		losses = append(losses, Trouble{Partition: -1, What: lost + " Groups may read these records again."})
 	}
 	if r.unverified != "" && img.Link().Diverged == "" {
 		losses = append(losses, Trouble{Partition: -1, What: r.unverified + " If the source was started from disk snapshots, `strays` may miss records."})

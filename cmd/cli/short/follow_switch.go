@@ -166,7 +166,7 @@ func printSwitch(out io.Writer, name string, r *follow.SwitchResult) error {
 		fmt.Fprintln(w, "aborted:", text.Count(s.Aborted, "open transaction"))
 	}
 	if s.Lowered > 0 {
-		fmt.Fprintln(w, "lowered to the end of the log:", text.Count(s.Lowered, "committed offset"))
+		fmt.Fprintln(w, "lowered to the end of the log, or to the first record that the source has lost:", text.Count(s.Lowered, "committed offset"))
 	}
 	if len(r.Missing) > 0 {
 		fmt.Fprintln(w, "These partitions may have more at the source:")

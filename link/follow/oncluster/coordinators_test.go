@@ -268,7 +268,7 @@ func TestCopiedOffsets(t *testing.T) {
 			return []follow.GroupOffsets{{Group: "g", Offsets: offsets}, {Group: "s", Share: true, Offsets: offsets}}
 		}
 		written := func(groups []follow.GroupOffsets) (records int64) {
-			f.until("offsets are copied", func(*follow.Status) bool { return cutoverOf(f.here).CopyOffsets(f.ctx, groups) == nil })
+			f.until("offsets are copied", func(*follow.Status) bool { return cutoverOf(f.here).CopyOffsets(f.ctx, groups, nil) == nil })
 			for i := range f.here.Image().Topic(metadata.OffsetsTopic).Partitions {
 				p, err := f.here.Partitions.Partition(metadata.OffsetsTopic, int32(i))
 				f.must(err)
@@ -304,7 +304,7 @@ func TestCopiedOffsets(t *testing.T) {
 		if err != nil || sum.Start != 3 {
 			t.Errorf("the share group is at %+v, %v", sum, err)
 		}
-		if err := cutoverOf(f.here).CopyOffsets(f.ctx, at(1)); err == nil {
+		if err := cutoverOf(f.here).CopyOffsets(f.ctx, at(1), nil); err == nil {
 			t.Error("offsets were copied after the switch")
 		}
 	})

@@ -18,6 +18,8 @@ const tappedAddress = clustertest.ClientIP + ":19092"
 
 // wiretap is the address that a source advertises. It changes only the link's traffic.
 type wiretap struct {
+	// settings put a source behind the wiretap.
+	settings []string
 	// fetchDelay and produceDelay hold the responses back, in nanoseconds.
 	fetchDelay, produceDelay atomic.Int64
 	// roundTrip delays every response, in nanoseconds. Unlike the two delays, it does not add up for the responses of one connection.
@@ -31,7 +33,8 @@ type wiretap struct {
 // tapSource replaces the source.
 func (f *following) tapSource(settings ...string) *wiretap {
 	w, l := &wiretap{}, listen(f.t, f.cluster)
-	f.source = inMemory(f.t, f.cluster, append(settings, "listeners=PLAINTEXT://"+tappedAddress, "advertised.listeners=PLAINTEXT://"+l.Addr().String())...)
+	w.settings = append(settings, "listeners=PLAINTEXT://"+tappedAddress, "advertised.listeners=PLAINTEXT://"+l.Addr().String())
+	f.source = inMemory(f.t, f.cluster, w.settings...)
 	network := f.cluster.Network.Host(clustertest.ClientIP)
 	go func() {
 		for client, err := l.Accept(); err == nil; client, err = l.Accept() {

@@ -136,7 +136,8 @@ func createMirror(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 		r.fail(err, message)
 		return
 	}
-	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs), Source: SourceHistory{Replaces: s.Replaces}.Seeing(s.Epochs)}
+	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs)}
+	t.Source = SourceHistory{Replaces: s.Replaces}.Seeing(s.Epochs)
 	// A member that waits for the topic here would have seen it empty at the source.
 	t.BeganEmpty = s.Replaces || len(img.Link().MovedGroups) > 0
 	epochs := s.Epochs

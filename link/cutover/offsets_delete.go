@@ -54,7 +54,9 @@ func (c *Coordinators) describeGroups(ctx context.Context, q copyRequest, img *m
 // deleteOutdated deletes the copies of groups that the source has deleted, or has created again with another type. It returns the groups
 // whose offsets are to be copied. A gone mirror topic keeps its offsets as it keeps its records, although the source deletes both.
 // So does a kept partition. A deleted group with such offsets is returned as a group without offsets in the other partitions.
-func (c *Coordinators) deleteOutdated(ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic, kept group.Kept) (remaining []follow.GroupOffsets, _ error) {
+func (c *Coordinators) deleteOutdated(
+	ctx context.Context, q copyRequest, img *metadata.Image, topic *metadata.Topic, kept group.Kept,
+) (remaining []follow.GroupOffsets, _ error) {
 	here, err := c.describeGroups(ctx, q, img, topic, kept)
 	var outdated []follow.GroupOffsets
 	for _, g := range q.Groups {

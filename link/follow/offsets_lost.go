@@ -62,7 +62,8 @@ func (m *groupMove) checkNoneStopped(ctx context.Context, offsets []Offset) erro
 	r := m.gather(ctx, img, false)
 	for _, o := range offsets {
 		if t := img.Topic(o.Topic); t != nil && r.mirrors[metadata.PartitionID{Topic: t.ID, Partition: o.Partition}].LostAtSource > 0 {
-			return reject(kerr.PolicyViolation, "The group reads %s-%d, of which the source has lost records. %s", o.Topic, o.Partition, howToContinue(m.link.Name))
+			return reject(kerr.PolicyViolation, "The group reads %s-%d, of which the source has lost records. %s",
+				o.Topic, o.Partition, howToContinue(m.link.Name))
 		}
 	}
 	return nil

@@ -23,9 +23,7 @@ func (v *visit) clientReport(f clients.Filter) *clients.Report {
 	ctx, cancel := v.step()
 	defer cancel()
 	report := v.site.o.Clients(ctx, v.who, f)
-	for _, gap := range report.Gaps() {
-		v.notice("%s", gap)
-	}
+	v.tellCoverage(report.Coverage)
 	return report
 }
 

@@ -98,6 +98,8 @@ type pager struct {
 	From, To, Total int
 	// Partial says that the list may lack rows, so that an empty list is unknown.
 	Partial bool
+	// Limited says that the viewer's permissions may hide rows.
+	Limited bool
 	// Previous and Next are links, empty at the ends.
 	Previous, Next string
 	// Sort is the request's order, which a search keeps.
@@ -115,7 +117,7 @@ func paginateBy[T any](v *visit, parameter string, all []T) ([]T, pager) {
 		at = 0
 	}
 	end := min(at+pageSize, len(all))
-	p := pager{From: at + 1, To: end, Total: len(all)}
+	p := pager{From: at + 1, To: end, Total: len(all), Limited: v.isLimited()}
 	if at > 0 {
 		p.Previous = v.with(parameter, strconv.Itoa(max(0, at-pageSize)))
 	}

@@ -77,6 +77,8 @@ func showGroup(v *visit) (*view, error) {
 	}
 	rows := []groupRow{row}
 	v.addLines(&rows[0], d, v.committed(rows, nil)[name])
+	responded := rows[0].hasAllLines
+	v.allowForHiddenTopics(&rows[0], d)
 	v.countUnread(rows)
 	v.timeUnread(rows)
 	v.chartGroups(rows, "")
@@ -85,7 +87,7 @@ func showGroup(v *visit) (*view, error) {
 	applyVerdicts(rows, report)
 	b.groupRow = rows[0]
 	b.Lines, b.Pager = sortedPage(v, "from", b.lines, groupLineKeys)
-	b.Pager.Partial = !b.hasAllLines
+	b.Pager.Partial = !responded
 	for _, gap := range report.Unchecked {
 		v.notice("Not checked: %s", gap)
 	}

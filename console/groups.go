@@ -75,6 +75,7 @@ func (g groupRow) rank() string {
 
 // groups lists those of all coordinators that the viewer may see, by name.
 func (v *visit) groups() (all []groupRow, complete bool) {
+	v.coversGroups()
 	if v.img.Topic(metadata.OffsetsTopic) == nil {
 		return nil, !v.outdated() // nobody has joined one yet
 	}

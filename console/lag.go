@@ -118,6 +118,20 @@ func (v *visit) addLines(g *groupRow, d *requests.Group, committed map[partition
 	g.lines = slices.SortedFunc(maps.Values(lines), func(a, b *groupLine) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID)) })
 }
 
+// allowForHiddenTopics makes the sums of a group incomplete if it reads a topic that the viewer may not describe, as far as the viewer can know.
+func (v *visit) allowForHiddenTopics(g *groupRow, d *requests.Group) {
+	if v.covers(allTopics) || d == nil {
+		return
+	}
+	topics := slices.Clone(d.Subscribed)
+	for _, p := range d.Partitions() {
+		topics = append(topics, p.Topic)
+	}
+	if len(g.lines) == 0 && !g.Special() || slices.ContainsFunc(topics, func(topic string) bool { return !v.sees(topic) }) {
+		g.hasAllLines = false
+	}
+}
+
 // addLags completes the rows of a list with their members and their lag in one topic, or with an empty name in all topics.
 func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]place, topic string) {
 	const atOnce = 16
@@ -133,7 +147,11 @@ func (v *visit) addLags(rows []groupRow, committed map[string]map[partition]plac
 	})
 	for i, d := range descriptions {
 		v.addLines(&rows[i], d, committed[rows[i].Name])
-		rows[i].lines = slices.DeleteFunc(rows[i].lines, func(l *groupLine) bool { return topic != "" && l.Topic != topic })
+		if topic == "" {
+			v.allowForHiddenTopics(&rows[i], d)
+		} else {
+			rows[i].lines = slices.DeleteFunc(rows[i].lines, func(l *groupLine) bool { return l.Topic != topic })
+		}
 	}
 	v.countUnread(rows)
 }

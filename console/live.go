@@ -101,6 +101,9 @@ func showLive(v *visit) (*view, error) {
 		return nil, err
 	}
 	defer free()
+	if v.covers(wholeCluster); !b.OnlyErrors {
+		v.covers(allRecords)
+	}
 	var failed []liveRow
 	var wg sync.WaitGroup
 	wg.Go(func() { failed = b.newestFailures(v) })

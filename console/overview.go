@@ -15,7 +15,7 @@ import (
 type overviewBody struct {
 	Report             *findings
 	Brokers, Degraded  int
-	Topics, Partitions int
+	Topics, Partitions figure
 	Up, Groups         figure
 	Trouble            []unhealthyPartition
 	TroubleTotal       int
@@ -29,6 +29,7 @@ type overviewBody struct {
 	// Active are the groups with the largest lag among the Measured ones. Unmeasured counts the other groups with members.
 	Active               []groupRow
 	Measured, Unmeasured int
+	GroupsResponded      bool
 	Backup               *backupBody
 	// Bypassed says that a broker in Replication has a problem.
 	Replication []peer.RelayReport
@@ -37,7 +38,8 @@ type overviewBody struct {
 
 func overview(v *visit) (*view, error) {
 	topics := v.topics()
-	b := &overviewBody{Topics: len(topics), Up: exactly(0), Trouble: v.unhealthyPartitions(topics)}
+	seen := coverage(v.allows(allTopics))
+	b := &overviewBody{Topics: seen.Count(len(topics)), Partitions: seen.Count(0), Up: exactly(0), Trouble: v.unhealthyPartitions(topics)}
 	var probing sync.WaitGroup // A bucket that hangs must not use up the time of the other requests.
 	var report *diagnosis.Report
 	if diagnose := v.site.o.Diagnose; diagnose != nil {
@@ -47,7 +49,7 @@ func overview(v *visit) (*view, error) {
 	probing.Go(func() { b.Replication, b.Bypassed = v.bucketReplication() })
 	var ofUsers []string
 	for _, t := range topics {
-		b.Partitions += len(t.Partitions)
+		b.Partitions.add(int64(len(t.Partitions)), true)
 		if !t.Internal {
 			ofUsers = append(ofUsers, t.Name)
 		}
@@ -71,7 +73,7 @@ func overview(v *visit) (*view, error) {
 	}
 	b.Doubtful = !v.confirms(v.active()...)
 	groups, complete := v.groups()
-	b.Groups = figure{int64(len(groups)), complete}
+	b.Groups, b.GroupsResponded = figure{int64(len(groups)), complete && v.coversGroups()}, complete
 	busy := slices.DeleteFunc(groups, func(g groupRow) bool { return !g.Active() })
 	const mostMeasured = 200
 	b.Measured = min(len(busy), mostMeasured)
@@ -86,7 +88,9 @@ func overview(v *visit) (*view, error) {
 	v.chartGroups(b.Active, "")
 	probing.Wait()
 	if report != nil {
-		b.Report = v.findings(report)
+		if b.Report = v.findings(report); v.isLimited() {
+			b.Report.Unchecked = append(slices.Clip(b.Report.Unchecked), "What you may not describe.")
+		}
 	}
 	return &view{template: "overview", Title: "Overview", Section: "overview", Body: b}, nil
 }

@@ -82,6 +82,7 @@ func showReset(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	v.covers(allTopics)
 	b.groupRow, b.Members = row, len(d.Members)
 	for p := range v.committed([]groupRow{row}, nil)[row.Name] {
 		if !slices.Contains(b.Topics, p.Topic) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/internal/overlap"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/registry"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
@@ -116,6 +117,9 @@ func listSchemas(v *visit) (*view, error) {
 	var subjects []string
 	if err := v.registry(http.MethodGet, "/subjects", nil, &subjects); err != nil {
 		return nil, err
+	}
+	if !v.reads(metadata.SchemasTopic) {
+		v.limit("Only the subjects that you may read are included.")
 	}
 	query := strings.TrimSpace(v.FormValue("q"))
 	subjects = slices.DeleteFunc(subjects, func(name string) bool { return !contains(name, query) })

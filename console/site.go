@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/clients"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
 )
 
@@ -67,6 +68,8 @@ type Options struct {
 	Bucket *Bucket
 	// Reads says whether a viewer may read a topic now, and writes no audit log. Nil stands for yes.
 	Reads func(who Viewer, topic string) bool
+	// AllowsAll says whether a viewer has a permission on every resource of a type, and writes no audit log. Nil stands for yes.
+	AllowsAll func(Viewer, metadata.ACLOperation, metadata.ACLResourceType) bool
 	// RegistryOff says that this broker serves no registry to clients. Schemas are only shown then.
 	RegistryOff bool
 	// Memory is the memory limit of the process, or 0 if no limit is known.
@@ -263,6 +266,8 @@ func (s *Site) failed(err error) *view {
 type frame struct {
 	*view
 	Notices []string
+	// Limits say what the viewer's permissions may hide.
+	Limits []string
 	// Done confirms a change.
 	Done     string
 	Site     siteInfo
@@ -291,7 +296,8 @@ func (s *Site) render(w http.ResponseWriter, v *visit, status int, shown *view) 
 	var out strings.Builder
 	_, loggedIn := s.session(v.Request)
 	err := templates()[shown.template].ExecuteTemplate(&out, "layout", frame{
-		view: shown, Notices: v.notices, posted: v.PostForm, Done: s.receipts.redeem(v.URL.Query().Get("done")), Who: v.who.Principal.Name, ReadOnly: s.o.ReadOnly, LoggedIn: loggedIn, Stranger: !loggedIn && s.o.Policy().offersLogin(),
+		view: shown, Notices: v.notices, Limits: v.limits, posted: v.PostForm,
+		Done: s.receipts.redeem(v.URL.Query().Get("done")), Who: v.who.Principal.Name, ReadOnly: s.o.ReadOnly, LoggedIn: loggedIn, Stranger: !loggedIn && s.o.Policy().offersLogin(),
 		ChangesSchemas: !s.o.ReadOnly && !s.o.RegistryOff, Follows: v.img.Link() != nil, HasBucket: s.o.Bucket != nil,
 		Identified: v.who.Principal.Name != "" && !v.who.Principal.Is(auth.Anonymous),
 		Site:       siteInfo{Cluster: v.img.ClusterID, Version: s.o.Version, Broker: s.o.BrokerID},

@@ -76,6 +76,7 @@ func listTransactions(v *visit) (*view, error) {
 	b := &transactionsBody{Query: strings.TrimSpace(v.FormValue("q")), All: v.FormValue("all") != ""}
 	var rows []transactionRow
 	complete := true
+	v.covers(allTransactions)
 	if v.img.Topic(metadata.TransactionsTopic) != nil {
 		everything := kmsg.NewPtrListTransactionsRequest()
 		askAll(v, toAll(v, everything), requests.ListTransactions, func(id int32, listed []requests.ListedTransaction, err error) {

@@ -96,9 +96,7 @@ func (v *visit) flaggedRows(topic string) (rows []flaggedRow, watched time.Durat
 		return nil, 0
 	}
 	report := v.site.o.Validation(v.Context(), v.who, topic)
-	for _, gap := range report.Gaps() {
-		v.notice("%s", gap)
-	}
+	v.tellCoverage(report.Coverage)
 	for _, flagged := range report.Flagged {
 		rows = append(rows, flaggedRow{flagged, clientURL(flagged.ID), validationOutcomes[flagged.Kind]})
 	}

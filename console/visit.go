@@ -69,9 +69,12 @@ type visit struct {
 
 	// listings has a listing for each value of a topic's schema subjects that the visit has met.
 	listings sync.Map
+	// scopes has the results of allows.
+	scopes sync.Map
 
 	mu      sync.Mutex
 	notices []string
+	limits  []string
 }
 
 func (v *visit) cluster() Cluster { return v.site.o.Cluster }
@@ -218,6 +221,7 @@ func (v *visit) coordinator(topic, key string) int32 {
 
 // topics are those that the viewer may see, by name.
 func (v *visit) topics() []*metadata.Topic {
+	v.covers(allTopics)
 	all := v.img.Topics()
 	if v.sees == nil {
 		return all

@@ -29,7 +29,7 @@ func (n *Node) console(o *Options) *console.Site {
 	}
 	return console.New(console.Options{
 		Memory: o.MemoryLimit, Cluster: consoleCluster{n}, Schemas: n.registry, BrokerID: n.id, Version: o.Version, Now: o.Now, ReadOnly: o.Config.Bool("console.read.only"),
-		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead,
+		RegistryOff: o.Config.String(registryAddress) == "", Links: n.followAPI(n.follow), Balancer: n.balanceAPI(), Reads: n.mayRead, AllowsAll: n.allowsAll,
 		Policy: policy, Decodes: n.registry.MayDecode, Bucket: n.consoleBucket(o.Config), BalancerControl: consoleCluster{n}, BucketReplication: n.bucketReplication,
 		Diagnose: n.doctor.Load().Diagnose, GroupHistory: n.groupHistory().History, Clients: n.applications.Report, Validation: n.applications.Validation,
 		Logins: console.Logins{
@@ -76,6 +76,10 @@ func (n *Node) mayDescribeBrokerConfigs(who auth.Requester) bool {
 
 func (n *Node) mayRead(who console.Viewer, topic string) bool {
 	return n.access == nil || n.access.Foresee(access.ClientOf(who), access.Question{Operation: metadata.ACLRead, Type: metadata.ACLTopic, Name: topic}).Allowed
+}
+
+func (n *Node) allowsAll(who console.Viewer, operation metadata.ACLOperation, kind metadata.ACLResourceType) bool {
+	return n.access == nil || n.access.AllowsAll(access.ClientOf(who), operation, kind)
 }
 
 // ConsoleURL returns the URL of the console for a browser on this machine, or "" if the node has no console.

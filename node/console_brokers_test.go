@@ -73,6 +73,7 @@ func TestOverviewTellsOfAMissingBucket(t *testing.T) {
 			t.Error("the bucket is named without DESCRIBE on the cluster")
 		}
 		u.grant(clusterRight(metadata.ACLDescribe))
+		u.grant(right{metadata.ACLDescribe, metadata.ACLTopic, "*"})
 		if strings.Contains(u.sees("/ui/", "cannot read the bucket"), "All is well") {
 			t.Error("all is well without a bucket")
 		}

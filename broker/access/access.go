@@ -122,6 +122,27 @@ const superUserRule = "SuperUser"
 // Foresee runs an authorization check that no client requested, and does not count the check.
 func (a *Authorizer) Foresee(c Client, q Question) Decision { return a.decide(c, q) }
 
+// AllowsAll reports whether a client may do an operation on every resource of a type, whatever its name. The checks are not counted.
+func (a *Authorizer) AllowsAll(c Client, operation metadata.ACLOperation, kind metadata.ACLResourceType) bool {
+	allows := func(name string) bool {
+		return a.decide(c, Question{Operation: operation, Type: kind, Name: name}).Allowed
+	}
+	if kind == metadata.ACLCluster || a.superUsers[c.Principal] {
+		return allows(metadata.ACLClusterName)
+	}
+	// This name has only the wildcard's ACLs, and after a prefix no literal ACL.
+	const unnamed = "\x00"
+	if !allows(unnamed) {
+		return false
+	}
+	for _, acl := range a.acls().All() {
+		if acl.Type == kind && (!allows(acl.Name) || !allows(acl.Name+unnamed)) {
+			return false
+		}
+	}
+	return true
+}
+
 // DeniesByName reports whether an ACL for exactly this principal denies the operation, regardless of
 // ACLs for the wildcard principal.
 func (a *Authorizer) DeniesByName(c Client, q Question) bool {

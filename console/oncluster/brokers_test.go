@@ -52,8 +52,7 @@ func TestHealingPromisesOnlyWhatHasAPlace(t *testing.T) {
 }
 
 func TestSettingsWithoutPermissionAreUnknown(t *testing.T) {
-	secured := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"}
-	simulate(t, clustertest.Options{Nodes: 1, Settings: secured}, func(t *testing.T, c cluster) {
+	simulate(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c cluster) {
 		c.shows("/ui/brokers/1/", "authorizer.class.name")
 		_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).
 			Allow("User:ANONYMOUS").AllowHosts().Operations(kadm.OpDescribe))

@@ -17,10 +17,7 @@ func Discard(o Options) error {
 			return fmt.Errorf("nothing was removed: %w", err)
 		}
 		if len(e.dirs) == 0 {
-			if err := e.checkUnmarkedOutputs(); err != nil {
-				return fmt.Errorf("nothing was removed: %w", err)
-			}
-			return e.sayNoExport()
+			return e.discardUnmarked()
 		}
 		// After each of these steps, at most one copy can start, and the next export replaces what is left.
 		if err := e.mark(""); err != nil {
@@ -73,19 +70,43 @@ func (e *exporter) sayNoExport() error {
 	return nil
 }
 
-// checkUnmarkedOutputs fails if the default destinations have an export. Without a marker, nothing proves that it is this node's.
-func (e *exporter) checkUnmarkedOutputs() error {
-	if err := e.findDirectories(); err != nil {
+// discardUnmarked removes what an interrupted export has left in the default destinations, as the next export would.
+func (e *exporter) discardUnmarked() error {
+	if err := e.findUnmarkedOutputs(); err != nil {
+		return fmt.Errorf("nothing was removed: %w", err)
+	}
+	if len(e.dirs) == 0 {
+		return e.sayNoExport()
+	}
+	if err := e.discardOutputs(); err != nil {
 		return err
 	}
 	for _, d := range e.dirs {
-		if state, err := e.stateOf(d.To, &report{}); err != nil {
+		e.say("removed the unfinished export in %s", d.To)
+	}
+	return nil
+}
+
+// findUnmarkedOutputs fills e.dirs with the unfinished outputs, and fails on a finished one. Without a marker, nothing proves that it is this node's.
+func (e *exporter) findUnmarkedOutputs() error {
+	if err := e.findDirectories(); err != nil {
+		return err
+	}
+	var unfinished []directory
+	for _, d := range e.dirs {
+		switch state, err := e.stateOf(d.To, &report{}); {
+		case err != nil:
 			return err
-		} else if state != outputEmpty && state != outputForeign {
-			return fmt.Errorf("%s has an export, but the node has no marker, as after release 0.8.0, so gregor can start. If Kafka has run on "+
-				"the export or on a copy, import that cluster to keep its records (docs/migration.md). Otherwise remove the directory", d.To)
+		case state == outputUnfinished:
+			if exists(d.From) { // otherwise the output may have the last links to the segments
+				unfinished = append(unfinished, d)
+			}
+		case state != outputEmpty && state != outputForeign:
+			return fmt.Errorf("%s has an export, but the node has no marker, as after --marker-only or release 0.8.0, so gregor can start. If Kafka has "+
+				"run on the export or on a copy, import that cluster to keep its records (docs/migration.md). Otherwise remove the directory", d.To)
 		}
 	}
+	e.dirs = unfinished
 	return nil
 }
 

@@ -100,6 +100,22 @@ func TestDiscardNamesAnExportWithoutAMarker(t *testing.T) {
 	must(t, Discard(o))
 }
 
+func TestDiscardRemovesAnUnfinishedExportWithoutAMarker(t *testing.T) {
+	s := newSingle(t)
+	o := s.options(1)
+	must(t, os.WriteFile(s.path("1/%s", node.KafkaBarrier), nil, 0o600)) // ends the export before it marks the node
+	rejected(t, Single(t.Context(), o), "the export is unfinished")
+
+	must(t, os.Rename(s.path("1"), s.path("away")))
+	if rejected(t, Discard(o), "does not exist"); !exists(s.path("1-kafka/orders-0")) {
+		t.Fatal("what may be the only copy of the records is gone")
+	}
+	must(t, os.Rename(s.path("away"), s.path("1")))
+	if must(t, Discard(o)); exists(s.path("1-kafka")) {
+		t.Error("the export is left")
+	}
+}
+
 func TestDiscardSaysThatItCannotSeeCopies(t *testing.T) {
 	s := newSingle(t)
 	must(t, Single(t.Context(), s.options(1)))

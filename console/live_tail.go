@@ -29,8 +29,15 @@ type tail struct {
 	mu sync.Mutex
 	// at are the next offsets. Partitions that are not in it came later, and are read from their beginning.
 	at map[metadata.PartitionID]int64
-	// notices are those of each poller's last poll.
-	notices map[poller][]string
+	// troubles has the pollers whose last poll had notices.
+	troubles map[poller]trouble
+}
+
+// trouble is a series of polls with notices.
+type trouble struct {
+	began, ended time.Time
+	// notices are those of the last poll.
+	notices []string
 }
 
 // poller is a job of a tail, at one broker.
@@ -44,6 +51,8 @@ const unplaced = -1
 
 const (
 	pollTime = time.Second
+	// leastTrouble is how long polls must fail for a notice. Brokers learn of a new topic or leader one after the other.
+	leastTrouble = 3 * pollTime
 	// mostBehind is how many records a viewer may be behind in a partition; then all but those that fill the list are skipped.
 	mostBehind         = 2000
 	livePartitionBytes = 128 << 10
@@ -53,7 +62,7 @@ const (
 )
 
 func newTail(v *visit) (*tail, error) {
-	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}, notices: map[poller][]string{}}
+	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}, troubles: map[poller]trouble{}}
 	var err error
 	t.poll(metadataPoller, func(v *visit) {
 		var times map[partition]int64
@@ -100,10 +109,16 @@ func (t *tail) poll(by poller, step func(*visit)) {
 	ctx, cancel := context.WithTimeout(v.Context(), pollTime+brokerTimeout)
 	defer cancel()
 	now := &visit{Request: v.WithContext(ctx), site: v.site, img: v.cluster().Image(), defaults: v.defaults, who: v.who, sees: v.sees}
+	began := v.site.o.Now()
 	step(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.notices[by] = now.notices
+	if earlier, ok := t.troubles[by]; ok {
+		began = earlier.began
+	}
+	if t.troubles[by] = (trouble{began, v.site.o.Now(), now.notices}); now.notices == nil {
+		delete(t.troubles, by)
+	}
 }
 
 // gaps says what the list lacks now. It is not nil.
@@ -111,8 +126,10 @@ func (t *tail) gaps() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := []string{}
-	for _, notices := range t.notices {
-		all = append(all, notices...)
+	for _, one := range t.troubles {
+		if one.ended.Sub(one.began) >= leastTrouble {
+			all = append(all, one.notices...)
+		}
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

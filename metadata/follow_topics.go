@@ -65,8 +65,9 @@ type SourceTopic struct {
 	Gone bool
 	// Replaced says that the source has another topic with the name of one that is Gone.
 	Replaced bool `json:"Replaced,omitempty"`
-	// Replaces is as in SourceHistory, and counts only for a new shadow.
-	Replaces bool `json:"Replaces,omitempty"`
+	// Replaces is as in SourceHistory, and BeganEmpty as in Topic. They count only for a new shadow.
+	Replaces   bool `json:"Replaces,omitempty"`
+	BeganEmpty bool `json:"BeganEmpty,omitempty"`
 	// History replaces Topic.Source of an existing shadow, unless it is nil.
 	History *SourceHistory `json:",omitempty"`
 }
@@ -136,10 +137,8 @@ func createMirror(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 		r.fail(err, message)
 		return
 	}
-	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs)}
+	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs), BeganEmpty: s.BeganEmpty}
 	t.Source = SourceHistory{Replaces: s.Replaces}.Seeing(s.Epochs)
-	// A member that waits for the topic here would have seen it empty at the source.
-	t.BeganEmpty = s.Replaces || len(img.Link().MovedGroups) > 0
 	epochs := s.Epochs
 	if IsInternal(s.Name) {
 		t.Shards, t.Unsigned = int32(len(epochs)), s.Unsigned

@@ -77,7 +77,7 @@ type Topic struct {
 	// DefaultFactor says that nobody has chosen the replication factor, so that it grows with the cluster; see Image.DefaultFactor.
 	DefaultFactor bool
 	// BeganEmpty says that the topic has no record that is older than Created, unlike a topic from an import or a bucket.
-	// A mirror topic counts only if moved consumers may be waiting for it.
+	// A mirror topic counts only if consumers may be waiting for it, and it is new at the source or succeeds another mirror.
 	BeganEmpty bool
 	// Growth has the additions of partitions, in their order.
 	Growth []Growth

@@ -24,11 +24,13 @@ type probes map[string]string
 // findHidden adds an obstacle for the names in the source's ACLs that the link cannot see. It returns why further topics may be hidden.
 func (s *Service) findHidden(ctx context.Context, link *metadata.Link, from *source.Source, in *inspection) (note string) {
 	if errors.Is(in.aclsErr, source.ErrNoAuthorizer) {
+		in.hidesNoTopic = true
 		return ""
 	}
 	topics, groups := probesIn(in.acls, link, in.view)
 	topics[anyName] = ""
 	hidden, err := from.Hidden(ctx, slices.Sorted(maps.Keys(topics)))
+	in.hidesNoTopic = in.aclsErr == nil && err == nil && len(hidden) == 0
 	in.obstacles = append(in.obstacles, hiddenObstacles(link, "topics", "READ", topics, hidden, err)...)
 	if len(groups) > 0 {
 		hidden, err := from.HiddenGroups(ctx, slices.Sorted(maps.Keys(groups)))

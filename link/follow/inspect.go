@@ -22,6 +22,8 @@ import (
 type inspection struct {
 	view   *source.View
 	topics []*source.Topic
+	// hidesNoTopic says that the link has found no sign that view lacks topics.
+	hidesNoTopic bool
 	// configs lacks the topics of which the source did not tell.
 	configs map[string]source.Configs
 	access  metadata.SourceAccess

@@ -69,6 +69,8 @@ type linkCoordinator struct {
 	compared map[metadata.PartitionID]resumption
 	// sourceTopics are all topics that the source showed last, including those that the link does not copy.
 	sourceTopics map[metadata.ID]*source.Topic
+	// allTopics are the source's topics at the last sync, or nil if it may have hidden some.
+	allTopics map[metadata.ID]*source.Topic
 	// mirrored has the names of the present and recent mirror topics.
 	mirrored map[string]mirroredName
 	// sourceGroups are the groups that the source showed last.

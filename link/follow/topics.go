@@ -52,7 +52,9 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 			continue
 		}
 		want := d.wanted(t, here, in, f)
-		want.Unsigned, want.Replaces = unsigned[t.Name], here == nil && d.isCreatedAgain(ctx, in.view, t)
+		if want.Unsigned = unsigned[t.Name]; here == nil {
+			d.placeConsumers(ctx, link, in.view, &want)
+		}
 		if img.IsShadow(here) && text.IsTrue(here.Configs[tieredKey]) && !text.IsTrue(want.Configs[tieredKey]) && d.o.Config.AllowsTieredTopics() {
 			want.Configs = d.endTiering(img, here, want.Configs, gathered(), f)
 		}
@@ -61,6 +63,9 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 		}
 	}
 	d.send(ctx, link, changed, f)
+	if d.allTopics = nil; in.hidesNoTopic {
+		d.allTopics = in.view.ByID
+	}
 	d.verifyRestored(ctx, link, in.view, current, f)
 	d.raise(ctx, closeEpochs(d.o.Cluster.Image(), link, in.view))
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,8 @@ type End struct {
 	// Epoch is set only by EpochEnds: the last leader epoch of the log up to the one that was asked for.
 	Epoch int32
 	Err   error
+	// firstMs is set only by FirstTimestamps.
+	firstMs int64
 }
 
 // Ends asks the leaders of the View, side by side. The result has every partition that was asked for.
@@ -32,6 +35,24 @@ func (s *Source) Ends(ctx context.Context, ids []metadata.PartitionID) map[metad
 // acknowledged to producers with acks=1.
 func (s *Source) WrittenEnds(ctx context.Context, ids []metadata.PartitionID) map[metadata.PartitionID]End {
 	return s.ends(ctx, ids, debuggingID)
+}
+
+// FirstTimestamps returns the timestamps of the partitions' first records, without those that are unknown.
+func (s *Source) FirstTimestamps(ctx context.Context, ids []metadata.PartitionID) (timestamps []time.Time) {
+	query := func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error) {
+		firsts, err := c.listOffsets(ctx, v, slices.SortedFunc(slices.Values(led), byTopic), consumerID, 0)
+		ends := make(map[metadata.PartitionID]End, len(firsts))
+		for id, first := range firsts {
+			ends[id] = End{firstMs: first.timestamp, Err: first.err}
+		}
+		return ends, err
+	}
+	for _, end := range s.askLeaders(ctx, ids, query) {
+		if end.Err == nil && end.firstMs >= 0 {
+			timestamps = append(timestamps, time.UnixMilli(end.firstMs))
+		}
+	}
+	return timestamps
 }
 
 // The replica ids of clients. Both need only the right to describe a topic.
@@ -140,8 +161,8 @@ func byTopic(a, b metadata.PartitionID) int {
 }
 
 type listed struct {
-	offset int64
-	err    error
+	offset, timestamp int64
+	err               error
 }
 
 // listOffsets asks for partitions, of which those of one topic stand together.
@@ -165,11 +186,10 @@ func (c *conn) listOffsets(ctx context.Context, v *View, ids []metadata.Partitio
 			t := v.Topics[w.Str("")]
 			each(w, 27, func() {
 				index, err := w.Int32(), code(w)
-				w.Int64() // timestamp
-				offset := w.Int64()
+				timestamp, offset := w.Int64(), w.Int64()
 				w.Int32() // leader epoch
 				if t != nil {
-					offsets[metadata.PartitionID{Topic: t.ID, Partition: index}] = listed{offset, err}
+					offsets[metadata.PartitionID{Topic: t.ID, Partition: index}] = listed{offset, timestamp, err}
 				}
 			})
 		})

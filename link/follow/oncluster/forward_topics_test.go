@@ -3,6 +3,7 @@ package oncluster
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -156,7 +158,7 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 				f.t.Errorf("a position of the new topic gets %v", kerr.ErrorForCode(got.ErrorCode))
 			}
 		},
-		"a position stays in a topic that starts above 0, as after an undelete": func(f *forwarding) {
+		"a position stays in a topic that starts above 0": func(f *forwarding) {
 			f.setPaused(true)
 			_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
 			f.must(err)
@@ -182,17 +184,13 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 			f.mustMove("billing", toGregor)
 			f.billingReads(f.here, "a")
 			f.createAgain("x", "y", "z")
-			f.wantFirstOffset("billing", "orders")
+			f.wantFirstOffset("orders", 0)
 		},
-		"a member also begins at 0 in a new topic for which it waits": func(f *forwarding) {
-			f.commit(f.source, "billing", "orders", 0)
-			f.mustMove("billing", toGregor)
-			member := f.client(f.here, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit())
-			f.must(member.PollRecords(f.ctx, 1).Err())
-			f.source.CreateTopic("refunds", 1, 1)
-			f.source.Produce("refunds", "x")
+		"a member also begins at 0 in a new topic for which it waits, whatever its timestamps": func(f *forwarding) {
+			f.billingAwaitsRefunds()
+			f.createRefunds(48 * time.Hour)
 			f.reaches("refunds", 1)
-			f.wantFirstOffset("billing", "refunds")
+			f.wantFirstOffset("refunds", 0)
 		},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
@@ -206,13 +204,78 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 	}
 }
 
-func (f *following) wantFirstOffset(group, topic string) {
+func TestPositionStaysInATopicThatIsUndeleted(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+		f := &forwarding{following: newFollowing(t, c)}
+		f.source = withOwnBucket(t, c, "source", remote.NewMemory(), "remote.backup.enable=true", "http.address=127.0.0.1:9644")
+		f.source.CreateTopic("other", 1, 1)
+		f.source.CreateTopic("orders", 1, 1)
+		f.source.Produce("orders", "a", "b")
+		f.add(follow.AddRequest{Forward: true, AcceptedRisks: openRisks})
+		f.reaches("orders", 2)
+		post := func(path, body string) {
+			f.source.Eventually(path, func() error {
+				if status, text := f.source.Do(http.MethodPost, path, body, "Content-Type", "application/json"); status != http.StatusOK {
+					return errors.New(text)
+				}
+				return nil
+			})
+		}
+		post("/tier/backup", "{}")
+		old := f.source.Image().Topic("orders").ID
+		_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
+		f.must(err)
+		post("/tier/undelete", `{"topic":"orders"}`)
+		f.here.Await("the new mirror topic", func(img *metadata.Image) bool { return img.Topic("orders") != nil && img.Topic("orders").ID != old })
+		time.Sleep(2 * time.Second) // the consumer refreshes its metadata
+		f.conn = c.Dial(f.here.Addr(""))
+		if got := f.fetchAt(1); got.ErrorCode != 0 || len(got.RecordBatches) == 0 {
+			t.Errorf("the position gets %v and %d bytes", kerr.ErrorForCode(got.ErrorCode), len(got.RecordBatches))
+		}
+	})
+}
+
+func TestMovedConsumerReplaysNoOldTopicThatWasHidden(t *testing.T) {
+	for age, want := range map[time.Duration]int64{0: 0, 48 * time.Hour: -1} {
+		clustertest.RunCase(t, age.String(), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
+			f := newFollowing(t, c, openByDefault...)
+			f.source.CreateTopic("orders", 1, 1)
+			f.source.Produce("orders", "a")
+			f.createRefunds(age)
+			f.addACLs(f.source, allowing("User:app", kadm.OpRead).Topics("refunds"))
+			f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
+			f.reaches("orders", 1)
+			f.billingAwaitsRefunds()
+			f.addACLs(f.source, allowing("User:ANONYMOUS", kadm.OpRead, kadm.OpDescribeConfigs).Topics("refunds"))
+			f.reaches("refunds", 1)
+			f.wantFirstOffset("refunds", want)
+		})
+	}
+}
+
+// createRefunds creates a topic at the source, with one record of the given age.
+func (f *following) createRefunds(age time.Duration) {
+	f.t.Helper()
+	f.source.CreateTopic("refunds", 1, 1)
+	f.must(f.client(f.source).ProduceSync(f.ctx, &kgo.Record{Topic: "refunds", Timestamp: time.Now().Add(-age)}).FirstErr())
+}
+
+// billingAwaitsRefunds moves a group, and starts a member that also subscribes to a topic without a mirror.
+func (f *following) billingAwaitsRefunds() {
+	f.t.Helper()
+	f.commit(f.source, "billing", "orders", 0)
+	f.mustMove("billing", toGregor)
+	member := f.client(f.here, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit())
+	f.must(member.PollRecords(f.ctx, 1).Err())
+}
+
+func (f *following) wantFirstOffset(topic string, want int64) {
 	f.t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group, req.Topics = group, []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
+	req.Group, req.Topics = "billing", []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
 	client := f.client(f.here)
-	clustertest.Soon(f.t, "the offset 0", func() bool {
+	clustertest.Soon(f.t, "the first offset", func() bool {
 		resp, err := req.RequestWith(f.ctx, client)
-		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == 0
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == want
 	})
 }

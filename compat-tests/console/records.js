@@ -161,6 +161,32 @@ const scenarios = {
     beats.shift();
     await note.waitFor({ state: "detached" });
   },
+
+  async "Live that was opened during an outage gets the missing records afterwards"(page) {
+    create("recovered");
+    produce("recovered", ["older"]);
+    // The page is the broker's, without its rows while the outage lasts. The stream's events come from the test.
+    await page.addInitScript(() => (window.EventSource = class extends EventTarget {
+      constructor() { super(); window.source = this; }
+      close() {}
+    }));
+    const send = (type, data) => page.evaluate(([type, data]) => source.dispatchEvent(new MessageEvent(type, { data })), [type, JSON.stringify(data)]);
+    await page.route("**/live?*", async (route) => {
+      const html = await (await route.fetch()).text();
+      const body = html.replace(/<tr data-id.*<\/tr>/s, "").replace(/<main.*>/, `$&<p class="note warn" role="status">No leader</p>`);
+      await route.fulfill({ contentType: "text/html", body });
+    });
+    await page.goto(site + "/live?topic=recovered");
+    await page.waitForFunction(() => window.source);
+    await send("begin", "");
+    await send("beat", ["Still no leader"]);
+    await page.getByText("Still no leader").waitFor();
+    await lists(page, []);
+    await page.unroute("**/live?*");
+    await send("beat", []);
+    await lists(page, ["older"]);
+    assert.equal(await page.locator("main > .note").count(), 0);
+  },
 };
 
 // A topic takes no timestamps from the future, and keeps its records for a week.

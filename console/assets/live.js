@@ -66,11 +66,15 @@ function showGaps(gaps) {
 // A broker that hangs keeps its connections open. One that runs sends a beat every five seconds.
 const silenceMillis = 15_000;
 
+// incomplete says that the last copy of the page had notes, so that the list may lack older records.
+let incomplete = false;
+
 // catchUp takes the list from a new copy of the page. Other records go, because they may be deleted or hide a gap. Errors stay.
 async function catchUp() {
   const page = await fetched(location.href, AbortSignal.timeout(silenceMillis));
   if (!page.querySelector("table[data-events]")) throw new Error("the page has no list");
   document.querySelectorAll("main > .note").forEach((note) => note.remove());
+  incomplete = page.querySelector("main > .note") !== null;
   addNotes(page, table.closest("section"));
   const settled = new Map(lines.filter((line) => !line.dataset.awaits).map((line) => [line.dataset.id, line]));
   lines = lines.filter((line) => !line.dataset.topic);
@@ -117,7 +121,15 @@ function stream() {
   };
   source.addEventListener("begin", () => (changes = changes.then(catchUp).then(following, () => retry(unanswered))));
   source.addEventListener("rows", (event) => (changes = changes.then(() => apply(JSON.parse(event.data)))));
-  source.addEventListener("beat", (event) => (changes = changes.then(() => showGaps(JSON.parse(event.data)))));
+  // The stream brings only new records, so an incomplete list is taken again when a gap closes.
+  let gapCount = Infinity;
+  const beat = async (gaps) => {
+    const closed = gaps.length < gapCount;
+    gapCount = gaps.length;
+    if (closed && incomplete) await catchUp();
+    showGaps(gaps);
+  };
+  source.addEventListener("beat", (event) => (changes = changes.then(() => beat(JSON.parse(event.data))).catch(() => retry(unanswered))));
   // A browser closes the stream after a rejection, or a redirect to a login page.
   source.addEventListener("error", () =>
     retry(source.readyState === EventSource.CLOSED ? "The list has stopped, perhaps because your login has expired. Reload the page." : unanswered));

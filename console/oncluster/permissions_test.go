@@ -60,3 +60,15 @@ func TestWhatACLsHideIsNotCalledNone(t *testing.T) {
 		c.shows("/ui/topics/orders/groups", "Only the groups that you may describe", "Stable 2 2")
 	})
 }
+
+func TestSubjectsThatACLsHideAreNotCalledNone(t *testing.T) {
+	simulate(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c cluster) {
+		c.post("/ui/new-schema", "subject=secret-value&type=AVRO&schema=%22string%22")
+		for user, topic := range map[string]string{"User:other": "_schemas", "User:ANONYMOUS": "_schemas/own-value"} {
+			_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).
+				Allow(user).AllowHosts().Operations(kadm.OpRead))
+			c.must(err)
+		}
+		c.comesToShow("/ui/schemas", "Only the subjects that you may read", "None that you may see")
+	})
+}

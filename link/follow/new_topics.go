@@ -41,23 +41,36 @@ func (d *linkCoordinator) rememberNames() {
 
 // placeConsumers sets the fields that decide where running consumers begin in a new mirror topic.
 func (d *linkCoordinator) placeConsumers(ctx context.Context, link *metadata.Link, view *source.View, want *metadata.SourceTopic) {
-	partitions := partitionsOf(view, func(topic string) bool { return topic == want.Name })
+	partitions := partitionsOfTopic(view, want.Name)
 	if former, known := d.mirrored[want.Name]; known && former.id != want.ID {
-		want.Replaces, want.BeganEmpty = d.offsetsBeginAgain(ctx, view, partitions), true
+		want.Replaces, want.BeganEmpty = offsetsBeginAgain(view, d.source.Ends(ctx, partitions)), true
 	} else if len(link.MovedGroups) > 0 {
 		want.BeganEmpty = d.allTopics != nil && d.allTopics[want.ID] == nil || !d.hasOldRecords(ctx, partitions)
 	}
 }
 
-// offsetsBeginAgain is false for an undeleted topic, in which positions stay valid. It is also false if a log starts above 0, because a
-// consumer that started over would be out of range a second time, and skip to the end.
-func (d *linkCoordinator) offsetsBeginAgain(ctx context.Context, view *source.View, partitions []metadata.PartitionID) bool {
-	for id, end := range d.source.Ends(ctx, partitions) {
-		if there, _ := partitionIn(view, id); end.Start > 0 || end.End >= undeleteGap && there.LeaderEpoch >= undeleteEpoch {
+func partitionsOfTopic(view *source.View, name string) []metadata.PartitionID {
+	return partitionsOf(view, func(topic string) bool { return topic == name })
+}
+
+// isUndeleted tells from the ends of a topic's partitions that positions in its predecessor stay valid.
+func isUndeleted(view *source.View, ends map[metadata.PartitionID]source.End) bool {
+	for id, end := range ends {
+		if there, _ := partitionIn(view, id); end.End >= undeleteGap && there.LeaderEpoch >= undeleteEpoch {
+			return true
+		}
+	}
+	return false
+}
+
+// offsetsBeginAgain is also false if a log starts above 0. A consumer that started over would be out of range again, and skip to the end.
+func offsetsBeginAgain(view *source.View, ends map[metadata.PartitionID]source.End) bool {
+	for _, end := range ends {
+		if end.Start > 0 {
 			return false
 		}
 	}
-	return true
+	return !isUndeleted(view, ends)
 }
 
 // hasOldRecords recognizes a topic that is new only to the link, such as one that ACLs have hidden from it.

@@ -27,7 +27,7 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 		f.addProblem("", "%s", warning)
 	}
 	d.rememberNames()
-	d.send(ctx, link, d.endedTopics(ctx, in.view, f), f) // first: one may be in the way of its successor
+	d.endMirrors(ctx, link, in.view, f) // first: one may be in the way of its successor
 	d.noteEpochs(ctx, link, in.view, f)
 	img := d.o.Cluster.Image()
 	findLostObjects(img, f)

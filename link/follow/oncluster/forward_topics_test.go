@@ -179,6 +179,12 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 			f.send(batchOf(-1, "y"))
 			f.wantOffsets(1)
 		},
+		"a stopped group keeps no offset of the old topic": func(f *forwarding) {
+			f.commit(f.source, "billing", "orders", 2)
+			f.mustMove("billing", toGregor)
+			f.createAgain("x", "y", "z")
+			f.wantFirstOffset("orders", -1)
+		},
 		"a member that asks for its offset begins at 0": func(f *forwarding) {
 			f.commit(f.source, "billing", "orders", 0)
 			f.mustMove("billing", toGregor)
@@ -213,6 +219,9 @@ func TestPositionStaysInATopicThatIsUndeleted(t *testing.T) {
 		f.source.Produce("orders", "a", "b")
 		f.add(follow.AddRequest{Forward: true, AcceptedRisks: openRisks})
 		f.reaches("orders", 2)
+		f.commit(f.source, "billing", "orders", 0)
+		f.mustMove("billing", toGregor)
+		f.billingReads(f.here, "a").Close()
 		post := func(path, body string) {
 			f.source.Eventually(path, func() error {
 				if status, text := f.source.Do(http.MethodPost, path, body, "Content-Type", "application/json"); status != http.StatusOK {
@@ -232,6 +241,7 @@ func TestPositionStaysInATopicThatIsUndeleted(t *testing.T) {
 		if got := f.fetchAt(1); got.ErrorCode != 0 || len(got.RecordBatches) == 0 {
 			t.Errorf("the position gets %v and %d bytes", kerr.ErrorForCode(got.ErrorCode), len(got.RecordBatches))
 		}
+		f.wantFirstOffset("orders", 1)
 	})
 }
 

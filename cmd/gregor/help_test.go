@@ -58,3 +58,11 @@ func TestHelpUsesKafkasTerms(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpShowsNoEmptyDefault(t *testing.T) {
+	for command, text := range helpTexts(t) {
+		if strings.Contains(text, "(default )") {
+			t.Errorf("%s:\n%s", command, text)
+		}
+	}
+}

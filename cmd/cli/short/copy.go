@@ -53,7 +53,6 @@ func newCopy(f *flags) *cobra.Command {
 	cmd.Flags().StringArrayVar(&c.dropped, "drop-header", nil, "remove the headers with this key; may be repeated")
 	cmd.Flags().StringVarP(&c.compression, "compression", "z", "", "none, gzip, snappy, lz4 or zstd; by default that of the source")
 	cmd.Flags().StringSliceVar((*[]string)(&c.allowed), "allow", nil, "copy what the command would reject: "+strings.Join(copyDoubts, ", "))
-	cmd.Flags().Lookup("allow").DefValue = "" // the help would show []
 	return cmd
 }
 

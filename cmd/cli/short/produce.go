@@ -70,7 +70,6 @@ func newProduce(f *flags) *cobra.Command {
 	cmd.Flags().BoolVar(&p.keepPartitions, "keep-partitions", false, "with --input json, write each record to the partition that it names")
 	cmd.Flags().BoolVar(&p.includeAborted, "include-aborted", false, "with --input json, also write records that were aborted, or may have been")
 	cmd.Flags().StringSliceVar((*[]string)(&p.allowed), "allow", nil, "write records that the command would reject: "+strings.Join(doubts, ", "))
-	cmd.Flags().Lookup("allow").DefValue = "" // the help would show []
 	cmd.Flags().BoolVar(&p.dryRun, "dry-run", false, "read and encode the input, but write nothing")
 	p.schemas = addSchemaFlags(f, cmd)
 	p.schemas.addEncodingFlags(cmd)

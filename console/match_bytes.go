@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The two functions of package bytes that took most of a search's time, for eight bytes at a time. FuzzMatchBytes compares them.
+// The functions of package bytes that took most of a search's time, for eight bytes at a time. FuzzMatchBytes compares them.
 
 // lowBits has a one in each byte, and highBits the highest bit of each byte.
 const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
@@ -30,6 +30,28 @@ func containsWord(text, word []byte) bool {
 		}
 	}
 	return bytes.Contains(text, word)
+}
+
+// skipMisses drops the ASCII at the start of a text in which no match of a lower-case word begins, in any case. It copies nothing.
+func skipMisses(text, word []byte) []byte {
+	if len(word) == 0 {
+		return text
+	}
+	const caseBits = 0x20 * lowBits
+	first, last, at := uint64(word[0])*lowBits|caseBits, uint64(word[len(word)-1])*lowBits|caseBits, 0
+	for misses := 0; at+len(word)+7 <= len(text) && misses < 64; at += 8 {
+		starts := binary.LittleEndian.Uint64(text[at:])
+		if starts&highBits != 0 {
+			break
+		}
+		differences := (starts | caseBits ^ first) | (binary.LittleEndian.Uint64(text[at+len(word)-1:]) | caseBits ^ last)
+		for zeros := (differences - lowBits) &^ differences & highBits; zeros != 0; zeros &= zeros - 1 {
+			if misses++; bytes.EqualFold(text[at+bits.TrailingZeros64(zeros)/8:][:len(word)], word) {
+				return text[max(0, at-len(word)):]
+			}
+		}
+	}
+	return text[max(0, at-len(word)):] // A match that reaches beyond ASCII may have begun.
 }
 
 // lowerInto is bytes.ToLower, but reuses a buffer, and keeps the bytes that are no UTF-8.

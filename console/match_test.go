@@ -110,6 +110,10 @@ func TestSearchFindsWhatIsCopiedFromABrowser(t *testing.T) {
 func FuzzMatchBytes(f *testing.F) {
 	f.Add("A haystack with a NEEDLE in İstanbul, @[`{ and \xff", "needle")
 	f.Add(strings.Repeat("ab", 200)+"c", "abc")
+	for before := range 24 {
+		f.Add(strings.Repeat("x", before)+"A long way to İzmir, and on and on", "a long way to izmir")
+		f.Add(strings.Repeat("x", before)+"NeeDLE, and more hay", "needle")
+	}
 	f.Fuzz(func(t *testing.T, text, word string) {
 		lower := lowerInto([]byte("old"), []byte(text))
 		if utf8.ValidString(text) && string(lower) != strings.ToLower(text) {
@@ -118,6 +122,9 @@ func FuzzMatchBytes(f *testing.F) {
 		for _, word := range []string{word, string(lower[len(lower)/2:][:len(lower)/4])} {
 			if got := containsWord(lower, []byte(word)); got != bytes.Contains(lower, []byte(word)) {
 				t.Errorf("%q in %q: %t", word, lower, got)
+			}
+			if rest := skipMisses([]byte(text), []byte(word)); bytes.Contains(lowerInto(nil, rest), []byte(word)) != bytes.Contains(lower, []byte(word)) {
+				t.Errorf("%q in %q: only %q is left", word, text, rest)
 			}
 		}
 	})

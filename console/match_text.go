@@ -70,7 +70,7 @@ func containing(text string) func([]byte) bool {
 	var lower []byte
 	has := func(b []byte) bool {
 		if anyCase {
-			lower = lowerInto(lower, b)
+			lower = lowerInto(lower, skipMisses(b, want))
 			b = lower
 		}
 		return containsWord(b, want)

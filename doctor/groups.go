@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -46,12 +47,13 @@ func (e *exam) checkGroups(ctx context.Context) {
 	state := e.Census()
 	wanted := state.Watches
 	if len(e.only) > 0 {
-		wanted = func(id string, _ int) bool { return e.only[id] }
+		wanted = func(string, int) bool { return true }
 	} else if !state.WatchesAll() {
 		e.unchecked("Some groups without members on broker %d: there are too many. See docs/emergencies/memory.md#groups", e.NodeID)
 	}
-	progress, complete := askShards[group.Progress](e.Groups, group.ProgressOf(wanted))
-	rosters, allRosters := askShards[group.Roster](e.Groups, group.RostersOf(e.examines))
+	named := slices.Collect(maps.Keys(e.only))
+	progress, complete := askShards[group.Progress](e.Groups, group.ProgressOf(wanted, named...))
+	rosters, allRosters := askShards[group.Roster](e.Groups, group.RostersOf(named...))
 	if !complete || !allRosters {
 		e.unchecked("Some groups: their coordinator on broker %d is loading or does not respond.", e.NodeID)
 	}

@@ -40,6 +40,3 @@ func setOf(names []string) map[string]bool {
 	}
 	return set
 }
-
-// examines says whether a group is among the subjects of the exam.
-func (e *exam) examines(group string) bool { return len(e.only) == 0 || e.only[group] }

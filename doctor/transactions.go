@@ -58,6 +58,9 @@ func (e *exam) checkTransactions(context.Context) {
 			detail("Topics: %s. Its state is %s, and its transaction.timeout.ms is %v.", text.Few(topics), tx.State, time.Duration(tx.TimeoutMillis)*time.Millisecond).
 			cureBy("Restart the producer. To abort the transaction, run:", abort)
 	}
+	if len(e.only) > 0 { // The next finding is about no group, and visits all partitions.
+		return
+	}
 	if late := e.Partitions.ProducerStats(e.Now(), e.Config.Duration("transaction.max.timeout.ms")+metrics.LateTransactionMargin).Late; late > 0 {
 		e.report(diagnosis.Warning, "open-transaction", "A transaction may hang in %s that broker %d leads", text.Count(late, "partition"), e.NodeID).
 			ofKind(kindLateTransactions).cureBy("Run:", command("kafka-transactions", "", "find-hanging --broker-id", e.NodeID))

@@ -16,7 +16,7 @@ func (w *world) listed(states, types []string) int {
 }
 
 func (w *world) rosters() []Roster {
-	return responseTo[[]Roster](w, RostersOf(func(string) bool { return true })(w.s, w.now, w.ticket()))
+	return responseTo[[]Roster](w, RostersOf()(w.s, w.now, w.ticket()))
 }
 
 func (w *world) progress() []Progress {

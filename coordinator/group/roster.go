@@ -28,16 +28,16 @@ type RosterMember struct {
 	Awaited bool
 }
 
-// RostersOf responds with the []Roster of the wanted groups.
-func RostersOf(wanted func(id string) bool) runtime.Handler[*Shard] {
+// RostersOf responds with the []Roster of the named groups, or of all groups.
+func RostersOf(named ...string) runtime.Handler[*Shard] {
 	return func(s *Shard, _ time.Time, t runtime.Ticket) runtime.Result {
-		return runtime.Result{Overview: true, Replies: []runtime.Reply{{Ticket: t, Response: s.rosters(wanted)}}}
+		return runtime.Result{Overview: true, Replies: []runtime.Reply{{Ticket: t, Response: s.rosters(named)}}}
 	}
 }
 
-func (s *Shard) rosters(wanted func(id string) bool) (all []Roster) {
-	for id, g := range s.groups {
-		if !wanted(id) || g.isEmpty() || s.misplaced(id) {
+func (s *Shard) rosters(named []string) (all []Roster) {
+	for id, g := range selected(s.groups, named) {
+		if g.isEmpty() || s.misplaced(id) {
 			continue
 		}
 		r, topics := Roster{Group: id, State: g.stateName()}, map[string]bool{}

@@ -29,12 +29,12 @@ type tail struct {
 	mu sync.Mutex
 	// at are the next offsets. Partitions that are not in it came later, and are read from their beginning.
 	at map[metadata.PartitionID]int64
-	// troubles has the pollers whose last poll had notices.
-	troubles map[poller]trouble
+	// failing has the pollers whose last poll had notices.
+	failing map[poller]failedPolls
 }
 
-// trouble is a series of polls with notices.
-type trouble struct {
+// failedPolls is a series of polls with notices.
+type failedPolls struct {
 	began, ended time.Time
 	// notices are those of the last poll.
 	notices []string
@@ -51,8 +51,8 @@ const unplaced = -1
 
 const (
 	pollTime = time.Second
-	// leastTrouble is how long polls must fail for a notice. Brokers learn of a new topic or leader one after the other.
-	leastTrouble = 3 * pollTime
+	// leastFailing is how long polls must fail for a notice. Brokers learn of a new topic or leader one after the other.
+	leastFailing = 3 * pollTime
 	// mostBehind is how many records a viewer may be behind in a partition; then all but those that fill the list are skipped.
 	mostBehind         = 2000
 	livePartitionBytes = 128 << 10
@@ -62,7 +62,7 @@ const (
 )
 
 func newTail(v *visit) (*tail, error) {
-	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}, troubles: map[poller]trouble{}}
+	t := &tail{viewer: v, form: v.liveForm(), began: v.site.o.Now(), queue: newLiveQueue(), at: map[metadata.PartitionID]int64{}, failing: map[poller]failedPolls{}}
 	var err error
 	t.poll(metadataPoller, func(v *visit) {
 		var times map[partition]int64
@@ -113,11 +113,11 @@ func (t *tail) poll(by poller, step func(*visit)) {
 	step(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if earlier, ok := t.troubles[by]; ok {
+	if earlier, ok := t.failing[by]; ok {
 		began = earlier.began
 	}
-	if t.troubles[by] = (trouble{began, v.site.o.Now(), now.notices}); now.notices == nil {
-		delete(t.troubles, by)
+	if t.failing[by] = (failedPolls{began, v.site.o.Now(), now.notices}); now.notices == nil {
+		delete(t.failing, by)
 	}
 }
 
@@ -126,8 +126,8 @@ func (t *tail) gaps() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := []string{}
-	for _, one := range t.troubles {
-		if one.ended.Sub(one.began) >= leastTrouble {
+	for _, one := range t.failing {
+		if one.ended.Sub(one.began) >= leastFailing {
 			all = append(all, one.notices...)
 		}
 	}

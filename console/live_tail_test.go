@@ -8,7 +8,7 @@ import (
 )
 
 // Brokers learn of a new or deleted topic one after the other, so a single poll can fail on a healthy cluster.
-func TestLiveNamesOnlyTroubleThatLasts(t *testing.T) {
+func TestLiveNamesOnlyFailuresThatLast(t *testing.T) {
 	w, now := newWorld(t, 1), time.Now()
 	site := w.site()
 	site.o.Now = func() time.Time { return now }

@@ -37,21 +37,28 @@ func skipMisses(text, word []byte) []byte {
 	if len(word) == 0 {
 		return text
 	}
-	const caseBits = 0x20 * lowBits
-	first, last, at := uint64(word[0])*lowBits|caseBits, uint64(word[len(word)-1])*lowBits|caseBits, 0
-	for misses := 0; at+len(word)+7 <= len(text) && misses < 64; at += 8 {
-		starts := binary.LittleEndian.Uint64(text[at:])
-		if starts&highBits != 0 {
+	at := 0
+	for misses := 0; at+len(word) <= len(text) && misses < 64; misses, at = misses+1, at+1 {
+		at += nextCandidate(text[at:], text[at+len(word)-1:], word[0], word[len(word)-1])
+		if at+len(word)+8 > len(text) || text[at] >= utf8.RuneSelf || bytes.EqualFold(text[at:at+len(word)], word) {
 			break
-		}
-		differences := (starts | caseBits ^ first) | (binary.LittleEndian.Uint64(text[at+len(word)-1:]) | caseBits ^ last)
-		for zeros := (differences - lowBits) &^ differences & highBits; zeros != 0; zeros &= zeros - 1 {
-			if misses++; bytes.EqualFold(text[at+bits.TrailingZeros64(zeros)/8:][:len(word)], word) {
-				return text[max(0, at-len(word)):]
-			}
 		}
 	}
 	return text[max(0, at-len(word)):] // A match that reaches beyond ASCII may have begun.
+}
+
+// nextCandidate counts the bytes before one that is not ASCII, or at which starts has first and ends has last, in any case. It may stop earlier.
+func nextCandidate(starts, ends []byte, first, last byte) (n int) {
+	const caseBits = 0x20 * lowBits
+	firsts, lasts := uint64(first)*lowBits|caseBits, uint64(last)*lowBits|caseBits
+	for starts = starts[:len(ends):len(ends)]; n+8 <= len(starts); n += 8 {
+		start := binary.LittleEndian.Uint64(starts[n : n+8])
+		differences := (start | caseBits ^ firsts) | (binary.LittleEndian.Uint64(ends[n:n+8]) | caseBits ^ lasts)
+		if stops := ((differences-lowBits)&^differences | start) & highBits; stops != 0 {
+			return n + bits.TrailingZeros64(stops)/8
+		}
+	}
+	return n
 }
 
 // lowerInto is bytes.ToLower, but reuses a buffer, and keeps the bytes that are no UTF-8.

@@ -31,6 +31,11 @@ func (b *bench) consumerFetch() (err error) {
 	if err := b.warmUp(b.kafka, b.warmup/2, func() error { return b.kafka.readAllInSession(f) }); err != nil {
 		return err
 	}
+	for _, s := range b.brokers() { // a virtual machine may evict the files that nobody reads during Kafka's warm-up
+		if err := s.readAllInSession(f); err != nil {
+			return err
+		}
+	}
 	all, err := b.interleave(b.contenders(func(s *subject) contender {
 		return contender{s.name, s, func(timed func(int64, func() error) error) error {
 			time.Sleep(b.waits.settle)
@@ -46,6 +51,7 @@ func (b *bench) consumerFetch() (err error) {
 	b.report.table("4.2 Catch-up fetch by franz-go, warm page cache: 1 MiB of each of 6 partitions", "GB", all)
 	b.report.note("The floor's client reads each response into a new buffer as franz-go does, and decodes it with franz-go's own function.")
 	b.report.ratioAim("fetch by franz-go against plain sendfile", all, "gregor", "floor", (*series).cpuPerGB, 1.15)
+	b.report.ratioAim("the same against Kafka", all, "gregor", "kafka", (*series).cpuPerGB, 0.8)
 	return nil
 }
 

@@ -99,15 +99,16 @@ func (l *Log) searchTimeIn(s *segment, ts, start, upTo int64) (found TimestampOf
 }
 
 func scanTime(l *Log, h *handle, s *segment, pos, ts, start, upTo int64) (found TimestampOffset, ok bool, err error) {
-	limit := l.segmentLimit(s)
-	err = eachHeader(h.file, pos, limit, func(b protocol.Batch, pos int64) error {
+	headers := newHeaderReader(h.file, l.segmentLimit(s))
+	defer headers.free()
+	err = headers.each(pos, func(b protocol.Batch, pos int64) error {
 		if b.BaseOffset() >= upTo {
 			return io.EOF
 		}
 		if b.MaxTimestamp() < ts || b.LastOffset() < start {
 			return nil
 		}
-		whole, err := readBatch(h.file, pos, b)
+		whole, err := headers.whole(pos, b)
 		if err != nil {
 			return err
 		}

@@ -57,6 +57,29 @@ func (r *headerReader) header(pos int64) (protocol.Batch, int64, error) {
 	return b, size, nil
 }
 
+// each calls f with the header of each batch from pos on.
+func (r *headerReader) each(pos int64, f func(b protocol.Batch, pos int64) error) error {
+	for pos < r.limit {
+		b, size, err := r.header(pos)
+		if err != nil {
+			return err
+		}
+		if err := f(b, pos); err != nil {
+			return err
+		}
+		pos += size
+	}
+	return nil
+}
+
+// whole returns the batch of the latest header, until the next call. A small batch has usually been read with its header.
+func (r *headerReader) whole(pos int64, header protocol.Batch) (protocol.Batch, error) {
+	if end := pos - r.at + sizeOfBatch(header); end <= int64(r.have) {
+		return r.win[pos-r.at : end], nil
+	}
+	return readBatch(r.file, pos, header)
+}
+
 // walkTo returns the header and the position of the first batch from pos on whose last offset is at least offset, or io.EOF.
 func (r *headerReader) walkTo(pos, offset int64) (protocol.Batch, int64, error) {
 	for {

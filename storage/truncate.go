@@ -468,15 +468,5 @@ func (s *segment) truncateIndexes(size, end int64) error {
 func eachHeader(file vfs.File, pos, limit int64, f func(b protocol.Batch, pos int64) error) error {
 	r := newHeaderReader(file, limit)
 	defer r.free()
-	for pos < limit {
-		b, size, err := r.header(pos)
-		if err != nil {
-			return err
-		}
-		if err := f(b, pos); err != nil {
-			return err
-		}
-		pos += size
-	}
-	return nil
+	return r.each(pos, f)
 }

@@ -1,7 +1,9 @@
 package access
 
-// Inquiry collects the questions of one request. Each is decided once, however often the request
-// names the resource, and makes one line of the audit log. Without an Authorizer it allows everything.
+import "github.com/rs/zerolog"
+
+// Inquiry collects the questions of one request. Each makes at most one line of the audit log, however often the request
+// names the resource. Without an Authorizer it allows everything.
 type Inquiry struct {
 	Authorizer *Authorizer
 	Client     Client
@@ -35,6 +37,10 @@ func (i *Inquiry) Ask(q Question, direct bool) bool {
 	asked, known := i.asked[q]
 	if !known {
 		asked.decision = i.Authorizer.Decide(i.Client, q)
+		// Growing the map costs more than deciding again, so a large request keeps only what the audit log may need.
+		if len(i.asked) >= maxKeptDecisions && asked.decision.Allowed && i.Authorizer.AuditLevel() > zerolog.DebugLevel {
+			return true
+		}
 	}
 	asked.count++
 	asked.direct = asked.direct || direct

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/broker/internal/wire"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
@@ -46,18 +47,20 @@ func offsetFetch(b *Broker, r *Request) (kmsg.Response, error) {
 	}
 	g := b.fetchGroup(r, &one, req.Version, req.RequireStable)
 	resp.ErrorCode = g.ErrorCode
+	list := fetchedPartitions.forResponse(r)
 	for _, t := range g.Topics {
-		rt := kmsg.NewOffsetFetchResponseTopic()
-		rt.Topic, rt.Partitions = t.Topic, slices.Grow(rt.Partitions, len(t.Partitions))
-		for _, p := range t.Partitions {
-			rp := kmsg.NewOffsetFetchResponseTopicPartition()
+		start := len(list.items)
+		list.items = wire.Resize(list.items, start+len(t.Partitions))
+		for i := range t.Partitions {
+			p, rp := &t.Partitions[i], &list.items[start+i]
 			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
-			rt.Partitions = append(rt.Partitions, rp)
 		}
-		resp.Topics = append(resp.Topics, rt)
+		resp.Topics = append(resp.Topics, kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: slices.Clip(list.items[start:])})
 	}
 	return resp, nil
 }
+
+var fetchedPartitions listPool[kmsg.OffsetFetchResponseTopicPartition]
 
 func (b *Broker) fetchGroup(r *Request, req *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	img := b.Cluster.Image()

@@ -2,7 +2,7 @@ package handler
 
 import "sync"
 
-// listPool reuses the lists of responses that have an entry for each group. Lag exporters ask for thousands of groups every few
+// listPool reuses the lists of responses that have an entry for each group or offset. Lag exporters ask for thousands of groups every few
 // seconds, and collecting such a list costs more than filling it.
 type listPool[T any] struct{ pool sync.Pool }
 

@@ -16,7 +16,7 @@ func (s *Shard) memberProgress(group, memberID string) *Progress {
 	for _, tp := range s.partitionsOwnedBy(group, memberID) {
 		if o, found := offsets.committed.get(tp); found {
 			byPartition := committed[tp.Topic]
-			put(&byPartition, tp.Partition, s.afterGaps(o, s.topicID(tp.Topic), tp.Partition).offset)
+			put(&byPartition, tp.Partition, s.afterGaps(&o, s.topicID(tp.Topic), tp.Partition))
 			put(&committed, tp.Topic, byPartition)
 		}
 	}

@@ -93,7 +93,7 @@ func (s *Shard) isResumable(tp topicPartition, o offset) bool {
 		return false
 	}
 	start, _, known := s.cfg.LastBounds(t, tp.Partition)
-	return o.offset >= 0 && (!known || s.afterGaps(o, t.ID, tp.Partition).offset >= start)
+	return o.offset >= 0 && (!known || s.afterGaps(&o, t.ID, tp.Partition) >= start)
 }
 
 // overdue returns the groups that keep offsets in spite of their age. If too many want to, those of the largest family of ids lose

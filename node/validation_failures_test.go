@@ -80,10 +80,10 @@ func TestValidationOfAQuietTopicWithoutTheRegistry(t *testing.T) {
 				v.create("quiet", settings...)
 				known := v.register("quiet-value", "AVRO", `{"type":"fixed","name":"F","size":2}`)
 				v.expect("quiet", known.value("ok"), "")
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated time, in which the topic is quiet
 				unseen := v.register("quiet-value", "AVRO", `{"type":"fixed","name":"F","size":2,"aliases":["G"]}`)
 				cluster.Kill(3)
-				time.Sleep(c.outageBefore)
+				time.Sleep(c.outageBefore) // the length of the outage is the subject
 
 				began := time.Now()
 				v.expect("quiet", known.value("ok"), "")

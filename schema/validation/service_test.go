@@ -294,7 +294,7 @@ func TestAnOldSnapshotServesIfNoNewerOneComes(t *testing.T) {
 			withLab(t, func(t *testing.T, l *lab) {
 				id := l.register()
 				l.expect("", record(id, "ok"))
-				time.Sleep(unusedFor)
+				time.Sleep(unusedFor) // simulated time, in which the topic is quiet
 				l.locked(func() { l.down = true })
 				l.settings.ReportOnly = c.reports
 				began := time.Now()

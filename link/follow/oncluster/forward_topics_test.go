@@ -153,7 +153,7 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 			f.reaches("orders", 1)
 			f.setPaused(true)
 			f.source.Produce("orders", "y")
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // simulated time, in which the paused mirror stays behind
 			if got := f.fetchAt(2); got.ErrorCode != 0 {
 				f.t.Errorf("a position of the new topic gets %v", kerr.ErrorForCode(got.ErrorCode))
 			}
@@ -168,14 +168,14 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 			f.must(err)
 			f.resume()
 			f.cluster.Await("the new mirror topic", func(img *metadata.Image) bool { return img.TopicByID(f.source.Image().Topic("orders").ID) != nil })
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // simulated time, less than a replaced mirror stays empty
 			if got := f.fetchAt(2); got.ErrorCode != 0 || len(got.RecordBatches) == 0 {
 				f.t.Errorf("the position gets %v and %d bytes", kerr.ErrorForCode(got.ErrorCode), len(got.RecordBatches))
 			}
 		},
 		"a moved producer waits instead of failing": func(f *forwarding) {
 			f.createAgain("x")
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // simulated time: the batch arrives while the mirror stays empty
 			f.send(batchOf(-1, "y"))
 			f.wantOffsets(1)
 		},

@@ -63,7 +63,7 @@ func (f *following) wantPositions(want string) {
 
 func (f *following) failOverAfterTwoCopies() {
 	f.t.Helper()
-	time.Sleep(twoCopies)
+	time.Sleep(twoCopies) // simulated time, because a copy that changes nothing has no event
 	if r := f.switchOver(follow.SwitchRequest{Now: true}); !r.Switched {
 		f.t.Fatalf("%+v", r)
 	}
@@ -92,7 +92,7 @@ func TestOffsetsOfAStoppedPartition(t *testing.T) {
 			f.fetchDelay.Store(int64(time.Hour))
 			lose()
 			f.readOtherRecords()
-			time.Sleep(twoCopies)
+			time.Sleep(twoCopies) // the link polls the offsets, while its fetch still waits
 			f.until("no fetch has seen the loss", func(st *follow.Status) bool { return !strings.Contains(fmt.Sprint(st.Troubles), hasStopped) })
 			f.failOverAfterTwoCopies()
 			f.wantPositions("billing 2, idle 2, queue 1, bills 2")

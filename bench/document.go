@@ -110,7 +110,7 @@ func (b *bench) describe(c conditions, title string) string {
 		fmt.Sprintf("Load average %.1f at the start, %.1f at the end; %.2f%% of the CPU time was stolen. The benchmark itself is a load of 1 to 2, "+
 			"and more with clusters. Other work on the machine disturbs latency more than CPU time.",
 			c.load, loadAverage(), 100*float64(steal-c.steal)/float64(max(ticks-c.ticks, 1))),
-		"gregor " + c.revision + ", static and stripped, " + b.configuration() + ", embedded etcd.",
+		"gregor " + c.revision + ", static and stripped, " + b.configuration(title) + ", embedded etcd.",
 	}
 	if b.tools.baseline != "" {
 		items = append(items, "The baseline is gregor from "+filepath.Base(b.tools.baseline)+", with the same configuration.")
@@ -183,11 +183,17 @@ func (b *bench) productionMethod() []string {
 	}
 }
 
-func (b *bench) configuration() string {
-	if len(b.tools.settings) == 0 {
+// configuration names the settings that only gregor has in a report.
+func (b *bench) configuration(title string) string {
+	measured := b.tools
+	if title == durableReport {
+		measured = measured.withDefaultDurability()
+	}
+	settings := slices.Concat(measured.mode(), measured.settings)
+	if len(settings) == 0 {
 		return "default configuration"
 	}
-	return "`" + strings.Join(b.tools.settings, " ") + "`"
+	return "`" + strings.Join(settings, " ") + "`"
 }
 
 func revision() string {

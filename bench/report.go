@@ -148,9 +148,9 @@ func (r *report) aim(what string, got, most float64) {
 	r.aims = append(r.aims, fmt.Sprintf("| %s | %.2f | at most %g | %s |", what, got, most, verdict(got, most)))
 }
 
-// limitAim notes a number that shall stay below most.
+// limitAim notes a number that shall not exceed most.
 func (r *report) limitAim(what string, got, most float64) {
-	r.aims = append(r.aims, fmt.Sprintf("| %s | %.1f | below %g | %s |", what, got, most, verdict(got, most)))
+	r.aims = append(r.aims, fmt.Sprintf("| %s | %.1f | at most %g | %s |", what, got, most, verdict(got, most)))
 }
 
 // leastAim notes a number that shall reach least.

@@ -17,6 +17,9 @@ type clusterRecord struct {
 	Features  map[string]int16 `json:"features,omitempty"`
 	// Shards says how coordinators choose partitions (ShardOf). A record that has it is of version 2.
 	Shards int `json:"shards,omitempty"`
+	// FileMinISR is the highest min.insync.replicas that a node's file has had (AdoptMinISR). With 0, as after an upgrade, an import or a
+	// restore, it is unknown whether a file was raised or the cluster's value was lowered, so the next broker only stores its value here.
+	FileMinISR int `json:"fileMinIsr,omitempty"`
 }
 
 type controllerRecord struct {

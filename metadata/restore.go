@@ -141,13 +141,15 @@ func RestorationFrom(source RestoreSource, backup []KV, revision int64, node int
 		// The replicas that are left would commit nothing, not even the batch that ends a restored log.
 		defaults[minISRKey], last = "1", withoutOwnMinISR(img)
 	}
+	cluster := img.cluster.record
+	cluster.FileMinISR = 0 // the files of the restored cluster are other files, and must not raise a drill's value
 	last = append(last, []Op{
 		{Key: RestoreKey, Value: encode(r)},
 		putConfig(img, allBrokers(), defaults).Op,
 		// The records of a producer whose id was used before could be dropped as duplicates.
 		{Key: keyProducerIDs, Value: encode(producerRecord{V: 1, Next: max(img.producer.next+restoreMargin, now.UnixMicro())})},
 		ContinueWriteNumbers(img.DecreeCount(), now),
-		{Key: keyCluster, Value: encode(img.cluster.record)},
+		{Key: keyCluster, Value: encode(cluster)},
 	}...)
 	if l := img.Link(); l != nil && l.State != LinkOwn {
 		// The cluster may have switched since. The source would then delete topics and records that are ours.

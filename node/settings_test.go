@@ -93,3 +93,33 @@ func TestStartBesideBadDynamicSettings(t *testing.T) {
 		}
 	})
 }
+
+func TestRaisedMinISRInAFileTakesEffect(t *testing.T) {
+	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
+		const key = "min.insync.replicas"
+		restart := func(id int32, inFile, want string) {
+			t.Helper()
+			c.Stop(id)
+			if got := c.Start(id, key+"="+inFile).Image().Config(metadata.ConfigResource{Type: metadata.ConfigBroker})[key]; got != want {
+				t.Fatalf("after broker %d has started with %s=%s, the cluster has %s, want %s", id, key, inFile, got, want)
+			}
+			c.AwaitISR("orders", 3)
+		}
+		c.CreateTopic("orders", 1, 3)
+		restart(1, "2", "2")
+		for id := range c.Nodes() {
+			c.Node(id).Await("the raised value", func(img *metadata.Image) bool { return img.TopicDefaults(id)[key] == "2" })
+		}
+		restart(2, "1", "2")
+
+		// An operator has lowered the value in an outage, and the next start must not stop the writes again.
+		lower := metadata.ConfigAlteration{
+			Resource: metadata.ConfigResource{Type: metadata.ConfigBroker}, Ops: []metadata.ConfigOp{{Key: key, Value: new("1")}},
+		}
+		if r := c.Node(1).Controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{lower}, false)[0]; r.Err != nil {
+			t.Fatal(r)
+		}
+		restart(3, "2", "1")
+		restart(1, "3", "3")
+	})
+}

@@ -101,8 +101,10 @@ func TestSingleNodeWithoutVolume(t *testing.T) {
 func TestGrow(t *testing.T) {
 	r := newRelease(t)
 	r.followNotes(r.deploy("replicaCount=1"))
-	_, advice, _ := strings.Cut(r.deploy("replicaCount=3"), "min.insync.replicas is still 1")
-	r.followNotes(advice)
+	r.deploy("replicaCount=3")
+	if defaults := r.tool("kafka-configs", "--describe --entity-type brokers --entity-default"); !strings.Contains(defaults, " min.insync.replicas=2 ") {
+		t.Errorf("three nodes do not require two replicas:\n%s", defaults)
+	}
 	r.await("three replicas of the first topic", func() bool {
 		return strings.Contains(r.tool("kafka-topics", "--describe --topic hello"), "ReplicationFactor: 3")
 	})

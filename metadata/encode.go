@@ -17,8 +17,8 @@ type clusterRecord struct {
 	Features  map[string]int16 `json:"features,omitempty"`
 	// Shards says how coordinators choose partitions (ShardOf). A record that has it is of version 2.
 	Shards int `json:"shards,omitempty"`
-	// FileMinISR is the highest min.insync.replicas that a node's file has had (AdoptMinISR). With 0, as after an upgrade, an import or a
-	// restore, it is unknown whether a file was raised or the cluster's value was lowered, so the next broker only stores its value here.
+	// FileMinISR is the lowest min.insync.replicas of the brokers' files, as AdoptMinISR last saw them. After an upgrade, an import or a
+	// restore it is 0, because it is unknown whether the files were raised or the dynamic default was lowered.
 	FileMinISR int `json:"fileMinIsr,omitempty"`
 }
 
@@ -174,8 +174,9 @@ type liveRecord struct {
 	TopicDefaults    map[string]string           `json:"topicDefaults,omitempty"`
 	CommonSettings   map[string]string           `json:"commonSettings,omitempty"`
 	InternalSettings map[string]InternalSettings `json:"internalSettings,omitempty"`
-	// Retention is that of Liveness.
-	Retention *Retention `json:"retention,omitempty"`
+	// Retention and FileMinISR are those of Liveness.
+	Retention  *Retention `json:"retention,omitempty"`
+	FileMinISR int        `json:"fileMinIsr,omitempty"`
 }
 
 type configRecord struct {

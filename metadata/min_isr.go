@@ -1,7 +1,9 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/gregor-broker/gregor/internal/text"
@@ -10,26 +12,60 @@ import (
 // With eligible leader replicas (KIP-966), all brokers must have the same min.insync.replicas. The cluster therefore keeps that setting as
 // a dynamic default, which overrides the brokers' files.
 
-// AdoptMinISR returns what a registering broker writes for the min.insync.replicas of its file. The first broker supplies the cluster's
-// value, if the controller that formed the cluster had none. Later, a value that is higher than any earlier file's raises the cluster's.
-// Each value does so only once, so that no restart undoes a dynamic default that an operator has lowered in an outage.
-func AdoptMinISR(img *Image, inFile int) []Change {
+// FirstMinISR gives all brokers the min.insync.replicas of the first one, where the cluster
+// was formed by a controller that has none.
+func FirstMinISR(img *Image, static int) []Change {
+	if _, has := img.Config(allBrokers())[minISRKey]; has {
+		return nil
+	}
+	return defaultMinISR(img, static, img.Features())
+}
+
+// AdoptMinISR returns the changes that raise the dynamic default once the files of all brokers have been raised above it, or nil. A mistake
+// in one file therefore changes nothing. Neither does a restart with the same files after an operator has lowered the default in an outage.
+func AdoptMinISR(img *Image) []Change {
 	record, defaults := img.cluster.record, img.Config(allBrokers())
 	current, isSet := text.IntValue(defaults[minISRKey])
-	var changes []Change
-	switch {
-	case !isSet:
-		changes = defaultMinISR(img, inFile, img.Features())
-	case record.Features[featureELR] > 0 && record.FileMinISR > 0 && inFile > max(record.FileMinISR, current):
-		raised := maps.Clone(defaults)
-		raised[minISRKey] = strconv.Itoa(inFile)
-		changes = []Change{putConfig(img, allBrokers(), raised)}
+	if !isSet || record.Features[featureELR] == 0 {
+		return nil
 	}
-	if inFile > record.FileMinISR {
-		record.FileMinISR = inFile
-		changes = append(changes, putCluster(img, record))
+	former, inFiles := record.FileMinISR, img.lowestFileMinISR()
+	if former == 0 && !img.hasReplicatedPartition() {
+		former = current // the setting has had no effect yet, so nobody had a reason to lower it
+	}
+	if record.FileMinISR = cmp.Or(inFiles, former); record.FileMinISR == img.cluster.record.FileMinISR {
+		return nil
+	}
+	changes := []Change{putCluster(img, record)}
+	if former > 0 && inFiles > max(former, current) {
+		raised := maps.Clone(defaults)
+		raised[minISRKey] = strconv.Itoa(inFiles)
+		changes = append(changes, putConfig(img, allBrokers(), raised))
 	}
 	return changes
+}
+
+// lowestFileMinISR returns 0 unless every registered broker runs and announces the value of its file.
+func (i *Image) lowestFileMinISR() (lowest int) {
+	for _, s := range i.regs {
+		switch {
+		case s.regRevision == 0:
+		case !s.alive() || s.live.FileMinISR == 0:
+			return 0
+		case lowest == 0 || s.live.FileMinISR < lowest:
+			lowest = s.live.FileMinISR
+		}
+	}
+	return lowest
+}
+
+func (i *Image) hasReplicatedPartition() bool {
+	for _, t := range i.topics.all() {
+		if slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return len(p.Replicas) > 1 }) {
+			return true
+		}
+	}
+	return false
 }
 
 // defaultMinISR gives all brokers the min.insync.replicas of this one, where

@@ -3,30 +3,53 @@ package metadata
 import "testing"
 
 func TestAdoptMinISR(t *testing.T) {
-	withELR := map[string]int16{featureELR: 1}
+	const down, olderRelease = -1, 0
 	for name, c := range map[string]struct {
-		record  clusterRecord
-		dynamic string
-		files   []int
-		want    string
+		withoutELR, unreplicated bool
+		former                   int
+		dynamic                  string
+		// files has the values of the two brokers at each step.
+		files [][2]int
+		want  string
 	}{
-		"the first broker":                    {clusterRecord{Features: withELR}, "", []int{2, 1}, "2"},
-		"a later broker":                      {clusterRecord{Features: withELR}, "", []int{1, 2}, "2"},
-		"below the dynamic default":           {clusterRecord{Features: withELR, FileMinISR: 1}, "3", []int{2}, "3"},
-		"lowered dynamically":                 {clusterRecord{Features: withELR, FileMinISR: 2}, "1", []int{2, 1, 2}, "1"},
-		"an upgrade":                          {clusterRecord{Features: withELR}, "1", []int{2, 2, 2}, "1"},
-		"raised after an upgrade":             {clusterRecord{Features: withELR}, "1", []int{1, 2}, "2"},
-		"without ELR":                         {clusterRecord{}, "", []int{1, 2}, ""},
-		"without ELR, with a dynamic default": {clusterRecord{FileMinISR: 1}, "1", []int{2}, "1"},
+		"all files":                {former: 1, dynamic: "1", files: [][2]int{{2, 1}, {2, down}, {2, 3}}, want: "2"},
+		"one file":                 {former: 2, dynamic: "2", files: [][2]int{{22, 2}, {22, down}}, want: "2"},
+		"lowered files":            {former: 2, dynamic: "2", files: [][2]int{{1, 1}}, want: "2"},
+		"below the default":        {former: 1, dynamic: "3", files: [][2]int{{2, 2}}, want: "3"},
+		"a lowered default":        {former: 2, dynamic: "1", files: [][2]int{{2, down}, {2, 2}}, want: "1"},
+		"a corrected mistake":      {former: 22, dynamic: "1", files: [][2]int{{1, 1}, {2, 2}}, want: "2"},
+		"an upgrade":               {dynamic: "1", files: [][2]int{{2, olderRelease}, {2, 2}}, want: "1"},
+		"raised after an upgrade":  {dynamic: "1", files: [][2]int{{1, 1}, {2, 2}}, want: "2"},
+		"grown during the upgrade": {unreplicated: true, dynamic: "1", files: [][2]int{{olderRelease, 2}, {2, 2}}, want: "2"},
+		"without ELR":              {withoutELR: true, former: 1, dynamic: "1", files: [][2]int{{2, 2}}, want: "1"},
 	} {
-		img := imageOf(t, keyCluster, c.record)
-		if c.dynamic != "" {
-			img = committed(t, img, Plan{Commit: []Change{putConfig(img, allBrokers(), map[string]string{minISRKey: c.dynamic})}})
+		record, defaults := clusterRecord{FileMinISR: c.former}, map[string]string{minISRKey: c.dynamic}
+		if !c.withoutELR {
+			record.Features = map[string]int16{featureELR: 1}
 		}
-		for _, inFile := range c.files {
-			img = committed(t, img, Plan{Commit: AdoptMinISR(img, inFile)})
+		for step, files := range c.files {
+			replicas := []int32{0, 1}
+			if c.unreplicated && step == 0 {
+				replicas = replicas[:1]
+			}
+			pairs := []any{
+				keyCluster, record, partKey(ID{1}, 0), partitionRecord{Replicas: replicas, ISR: replicas},
+				topicKey("t"), topicRecord{ID: textID{1}, Partitions: 1},
+			}
+			for id, inFile := range files {
+				if pairs = append(pairs, regKey(int32(id)), regRecord{}); inFile != down {
+					pairs = append(pairs, liveKey(int32(id)), liveRecord{FileMinISR: inFile})
+				}
+			}
+			img := imageOf(t, pairs...)
+			img = committed(t, img, Plan{Commit: []Change{putConfig(img, allBrokers(), defaults)}})
+			img = committed(t, img, Plan{Commit: AdoptMinISR(img)})
+			if again := AdoptMinISR(img); again != nil {
+				t.Errorf("%s: step %d writes again: %v", name, step, again)
+			}
+			record, defaults = img.cluster.record, img.Config(allBrokers())
 		}
-		if got := img.Config(allBrokers())[minISRKey]; got != c.want {
+		if got := defaults[minISRKey]; got != c.want {
 			t.Errorf("%s: the cluster has %q, want %q", name, got, c.want)
 		}
 	}

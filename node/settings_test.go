@@ -94,7 +94,7 @@ func TestStartBesideBadDynamicSettings(t *testing.T) {
 	})
 }
 
-func TestRaisedMinISRInAFileTakesEffect(t *testing.T) {
+func TestRaisedMinISRInTheFilesTakesEffect(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
 		const key = "min.insync.replicas"
 		restart := func(id int32, inFile, want string) {
@@ -106,11 +106,12 @@ func TestRaisedMinISRInAFileTakesEffect(t *testing.T) {
 			c.AwaitISR("orders", 3)
 		}
 		c.CreateTopic("orders", 1, 3)
-		restart(1, "2", "2")
+		restart(1, "2", "1")
+		restart(2, "22", "1")
+		restart(3, "2", "2")
 		for id := range c.Nodes() {
 			c.Node(id).Await("the raised value", func(img *metadata.Image) bool { return img.TopicDefaults(id)[key] == "2" })
 		}
-		restart(2, "1", "2")
 
 		// An operator has lowered the value in an outage, and the next start must not stop the writes again.
 		lower := metadata.ConfigAlteration{
@@ -120,6 +121,5 @@ func TestRaisedMinISRInAFileTakesEffect(t *testing.T) {
 			t.Fatal(r)
 		}
 		restart(3, "2", "1")
-		restart(1, "3", "3")
 	})
 }

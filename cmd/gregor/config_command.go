@@ -26,7 +26,8 @@ func newConfigCommand() *cobra.Command {
 		Short: "Print the broker settings with their values and sources",
 		Long: `Prints the configuration that a start with the same arguments would use, in the
 form of a server.properties: settings with their source, and defaults as comments.
-The command fails if the broker would reject the configuration.`,
+The command fails if the configuration is invalid. It does not read the cluster's
+metadata, such as the stored ACLs.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			values, warnings, err := readConfig(file(args), flags.overrides, os.Environ())

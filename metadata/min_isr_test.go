@@ -32,10 +32,8 @@ func TestAdoptMinISR(t *testing.T) {
 			if c.unreplicated && step == 0 {
 				replicas = replicas[:1]
 			}
-			pairs := []any{
-				keyCluster, record, partKey(ID{1}, 0), partitionRecord{Replicas: replicas, ISR: replicas},
-				topicKey("t"), topicRecord{ID: textID{1}, Partitions: 1},
-			}
+			topic, partition := topicRecord{ID: textID{1}, Partitions: 1}, partitionRecord{Replicas: replicas, ISR: replicas}
+			pairs := []any{keyCluster, record, partKey(ID{1}, 0), partition, topicKey("t"), topic}
 			for id, inFile := range files {
 				if pairs = append(pairs, regKey(int32(id)), regRecord{}); inFile != down {
 					pairs = append(pairs, liveKey(int32(id)), liveRecord{FileMinISR: inFile})

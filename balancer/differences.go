@@ -23,7 +23,7 @@ func listenersOf(b *metadata.Broker) map[string]string {
 
 // noteSettings keeps what each broker has last reported. The metadata loses that when the broker goes down, and the brokers that
 // remain of a partition may be just those that are unlike the others. The report is forgotten once no running broker shares it, because
-// a broker that is down misses changes of the settings.
+// a broker that is down misses changes of the settings. A broker between two sessions is not down, and could be given replicas.
 func (h *history) noteSettings() {
 	for _, b := range h.img.Brokers() {
 		_, alive := h.img.Alive(b.ID) // the liveness record goes before the broker is fenced
@@ -36,7 +36,7 @@ func (h *history) noteSettings() {
 		shares := func(other *metadata.Broker) bool {
 			return maps.Equal(was.topicDefaults, h.img.TopicDefaults(other.ID)) && maps.Equal(was.commonSettings, h.img.CommonSettings(other.ID))
 		}
-		if was.topicDefaults != nil && h.img.TopicDefaults(b.ID) == nil && !slices.ContainsFunc(h.img.Brokers(), shares) {
+		if was.topicDefaults != nil && !isUp(b) && h.img.TopicDefaults(b.ID) == nil && !slices.ContainsFunc(h.img.Brokers(), shares) {
 			was.topicDefaults, was.commonSettings = nil, nil
 		}
 	}

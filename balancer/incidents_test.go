@@ -95,6 +95,21 @@ func TestAnUnlikeBrokerGetsNothingUnlessTheOperatorSaysSo(t *testing.T) {
 	}
 }
 
+func TestAnUnlikeBrokerGetsNothingBetweenTwoSessions(t *testing.T) {
+	for _, odd := range oddFiles {
+		inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
+			w.create("t", 12)
+			w.alter(4, odd)
+			w.start(4)
+			w.pass(time.Hour)
+			w.alter(4, func(m *machine) { m.stillResponds = true })
+			w.stop(4)
+			w.pass(10 * time.Second)
+			w.expect("idle 12 12 12 0")
+		})
+	}
+}
+
 func TestDifferencesAreReportedWhileTheBalancerIsOff(t *testing.T) {
 	inWorld(t, 3, balance.ModeOff, func(t *testing.T, w *world) {
 		w.create("t", 3)

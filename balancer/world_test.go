@@ -63,6 +63,9 @@ type world struct {
 
 // machine is how a broker differs from the usual one.
 type machine struct {
+	// stillResponds makes the controller wait for a new session, instead of fencing the broker.
+	stillResponds bool
+
 	rack, retention, segmentBytes  string
 	lacksListener, lacksAuthorizer bool
 	degraded                       metadata.DegradedReplicas
@@ -201,7 +204,7 @@ func (w *world) change(do func()) {
 	}
 	for {
 		w.commit(metadata.Sweep(w.img, w.env))
-		next := metadata.NextBrokerChanges(w.img, nil)
+		next := metadata.NextBrokerChanges(w.img, func(id int32) bool { return w.machine(id).stillResponds })
 		if len(next) == 0 {
 			break
 		}

@@ -21,6 +21,8 @@ type diskHistory struct {
 	settledDamages int
 	// fileLosses counts those that are no power cuts, and settledFileLosses those of them before the cluster last settled.
 	fileLosses, settledFileLosses int
+	// checkpointRemovals lose no record, but after a clean stop only a checkpoint has a log start that lies within a segment.
+	checkpointRemovals int
 	// outdated says that a disk has gone back in time since then, or has outlasted the registration of its broker.
 	outdated bool
 	// registered is the process that registered last, and granted the last one that got a broker epoch.

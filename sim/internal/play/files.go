@@ -12,6 +12,7 @@ var handiwork = []func(*machine){
 		m.remove("indexes", func(name string) bool { return strings.HasSuffix(name, "index") })
 	},
 	func(m *machine) {
+		m.checkpointRemovals++
 		m.remove("checkpoints", func(name string) bool {
 			return strings.HasSuffix(name, "-offset-checkpoint") || strings.HasSuffix(name, "_cleanshutdown")
 		})

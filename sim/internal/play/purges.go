@@ -8,8 +8,8 @@ import (
 
 // keptStart is the log start of a replica that has confirmed a purge. The counts are those of that moment.
 type keptStart struct {
-	offset                      int64
-	fileLosses, losses, dropped int
+	offset                                          int64
+	fileLosses, checkpointRemovals, losses, dropped int
 }
 
 // notePurge is called when a purge is acknowledged. Only the replicas that were in the ISR throughout have certainly confirmed it.
@@ -20,7 +20,7 @@ func (c *cluster) notePurge(h *history, below int64, sent time.Time) {
 	}
 	for _, id := range state.ISR {
 		if m := c.machine(id); m.wellSince(sent) {
-			h.keptStarts[id] = keptStart{below, m.fileLosses, h.losses, h.dropped}
+			h.keptStarts[id] = keptStart{below, m.fileLosses, m.checkpointRemovals, h.losses, h.dropped}
 		}
 	}
 }
@@ -30,6 +30,7 @@ func (m *machine) judgeKeptStart(h *history, start int64) {
 	kept, confirmed := h.keptStarts[m.id]
 	if confirmed && excuse.Check("P17 purges stay").Unless("write caching", m.s.WriteCaching && m.lostPower).
 		Unless("lost files", m.fileLosses != kept.fileLosses).Unless("loss", h.losses != kept.losses).
+		Unless("removed checkpoint", m.checkpointRemovals != kept.checkpointRemovals).
 		Unless("removed replica", h.dropped != kept.dropped).Fails(start < kept.offset) {
 		m.s.failf("P17 purges stay: %v has confirmed a purge of %v below offset %d, and leads it from %d on%s", m, h, kept.offset, start, m.lastDamage())
 	}

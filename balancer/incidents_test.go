@@ -62,13 +62,18 @@ func TestOnlyDefaultsThatMatterToATopicBlockDrainsAndHealing(t *testing.T) {
 	}
 }
 
+// joinWithOddFile adds broker 4 to a cluster with a topic, and leaves the balancer enough time to fill that broker.
+func (w *world) joinWithOddFile(odd func(*machine)) {
+	w.create("t", 12)
+	w.alter(4, odd)
+	w.start(4)
+	w.pass(time.Hour)
+}
+
 func TestAnUnlikeBrokerGetsNothingUnlessTheOperatorSaysSo(t *testing.T) {
 	for want, odd := range oddFiles {
 		inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
-			w.create("t", 12)
-			w.alter(4, odd)
-			w.start(4)
-			w.pass(time.Hour)
+			w.joinWithOddFile(odd)
 			if d := w.expect("idle 12 12 12 0").Differences; len(d) != 1 || d[0].Broker != 4 || !strings.Contains(d[0].Message, want) {
 				t.Errorf("%+v", d)
 			}
@@ -98,10 +103,7 @@ func TestAnUnlikeBrokerGetsNothingUnlessTheOperatorSaysSo(t *testing.T) {
 func TestAnUnlikeBrokerGetsNothingBetweenTwoSessions(t *testing.T) {
 	for _, odd := range oddFiles {
 		inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
-			w.create("t", 12)
-			w.alter(4, odd)
-			w.start(4)
-			w.pass(time.Hour)
+			w.joinWithOddFile(odd)
 			w.alter(4, func(m *machine) { m.stillResponds = true })
 			w.stop(4)
 			w.pass(10 * time.Second)

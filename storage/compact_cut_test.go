@@ -101,7 +101,8 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
 	cfg := compactConfig(3000)
-	cfg.MaxCompactionLagMs = 1
+	// The lag also limits a segment's age. It is long, so that offsets 0 and 1 share a segment on a slow machine too.
+	cfg.MaxCompactionLagMs = 24 * time.Hour.Milliseconds()
 	m, l := openCompact(t, disk, "/d", cfg, CleanerConfig{})
 	for i := range 12 {
 		appendKeyed(t, l, fmt.Append(nil, "key", i%6), make([]byte, 900))
@@ -121,7 +122,13 @@ func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
 	}()
 	stacks := make([]byte, 1<<20)
 	for !strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "(*segment).acquire") { // a wait for a mutex is no event
-		runtime.Gosched()
+		select {
+		case err := <-read:
+			release()
+			t.Fatalf("the search did not wait for the truncation, and returned %v", err)
+		default:
+			runtime.Gosched()
+		}
 	}
 	release()
 	must(t, <-truncated)

@@ -249,17 +249,12 @@ func (r *report) loads(title string, states, order []string, rows map[string]map
 func cpuOf(x *txns) []float64 { return x.cpu }
 
 func (r *report) steadyTxns(title string, order []string, with, without map[string]*txns) {
-	fmt.Fprintf(&r.body, "\n## %s\n\n| | commits per second | broker CPU per 100 ms, microseconds | of Kafka | without transactions | a commit alone | of Kafka | EndTxn p50 | p99 | first write after it p50 | p99 | stolen at most |\n|---|---|---|---|---|---|---|---|---|---|---|---|\n", title)
-	alone := func(name string) float64 { return spreadOf(with[name].cpu).median - spreadOf(without[name].cpu).median }
+	fmt.Fprintf(&r.body, "\n## %s\n\n| | commits per second | broker CPU per 100 ms, microseconds | of Kafka | without transactions | EndTxn p50 | p99 | first write after it p50 | p99 | stolen at most |\n|---|---|---|---|---|---|---|---|---|---|\n", title)
 	for _, name := range order {
 		x, plain := with[name], without[name]
-		of := "-"
-		if name != "kafka" && with["kafka"] != nil {
-			of = fmt.Sprintf("%.2f", alone(name)/alone("kafka"))
-		}
-		fmt.Fprintf(&r.body, "| %s | %s | %s | %s | %s | %.0f | %s | %s | %s | %s | %s | %.1f%% |\n", name,
+		fmt.Fprintf(&r.body, "| %s | %s | %s | %s | %s | %s | %s | %s | %s | %.1f%% |\n", name,
 			spreadOf(x.rate).format("%.1f"), spreadOf(x.cpu).format("%.0f"), medianRatio(name, x.cpu, kafkas(with, cpuOf)),
-			spreadOf(plain.cpu).format("%.0f"), alone(name), of,
+			spreadOf(plain.cpu).format("%.0f"),
 			spreadOf(x.end50).format("%.0f"), spreadOf(x.end99).format("%.0f"), spreadOf(x.first50).format("%.0f"), spreadOf(x.first99).format("%.0f"),
 			100*max(x.stolen, plain.stolen))
 	}

@@ -97,7 +97,7 @@ func (c *cluster) judgeHandover(h *history) {
 		return
 	}
 	m := c.machine(state.Leader)
-	if end := h.filesAt(m).read().End; excuse.Check("rule 20 moves keep acks=1").Unless("unknown damage", !m.accountedFor()).Fails(end < h.ackedEnd) {
+	if end := h.filesAt(m).end(); excuse.Check("rule 20 moves keep acks=1").Unless("unknown damage", !m.accountedFor()).Fails(end < h.ackedEnd) {
 		c.sim.failf("rule 20: a reassignment made %v the leader of %v at offset %d, and records up to %d were acknowledged with acks=1", m, h, end, h.ackedEnd)
 	}
 }

@@ -234,7 +234,7 @@ func (c *cluster) judgeJoin(h *history, m *machine) {
 		if h.changedAt.Sub(end.at) <= replicaLag+time.Second {
 			continue
 		}
-		if has := h.filesAt(m).read().End; excuse.Check("rule 7 joins keep up").Unless("unknown damage", !m.accountedFor()).Fails(has < end.offset) {
+		if has := h.filesAt(m).end(); excuse.Check("rule 7 joins keep up").Unless("unknown damage", !m.accountedFor()).Fails(has < end.offset) {
 			c.sim.failf("rule 7: %v joined the ISR of %v at offset %d, and the leader has had %d for %v", m, h, has, end.offset, time.Since(end.at))
 		}
 		return

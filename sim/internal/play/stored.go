@@ -220,6 +220,12 @@ func spanOf(b protocol.Batch) judge.Span {
 	return judge.Span{First: b.BaseOffset(), End: b.LastOffset() + 1, Epoch: b.LeaderEpoch()}
 }
 
+// end is the offset up to which the replica and the bucket hold records. A follower that begins again at its leader's local log
+// start has no segment for a moment, and its leader may add it to the ISR just then.
+func (r *replicaFiles) end() int64 {
+	return max(r.read().End, r.h.inBucket)
+}
+
 // agreed is the offset up to which the replica and the bucket hold what was committed, at most limit.
 func (r *replicaFiles) agreed(limit int64) int64 {
 	return max(r.agreedOnDisk(limit), min(limit, r.h.End, r.h.inBucket))

@@ -35,6 +35,7 @@ FORMAT3  := 56b44b0
 FORMAT4  := 6dffaef0
 FORMAT5  := 9af01576
 FORMAT6  := 29d416c1
+FORMAT7  := 3bb86483
 # The linter's baseline in compat-tests and bench.
 RELEASE_0_7_0 := a73dbd51
 # The only release whose nodes share a cluster with this one.
@@ -277,7 +278,7 @@ compat: build
 	GOMEMLIMIT=512MiB $(GO) test ./cluster -count=1 -timeout 90m -long -apart || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker kafka || failed=1; \
 	$(GO) test ./migration -count=1 -timeout 90m -kafka || failed=1; \
-	$(GO) test ./migration -count=1 -timeout 90m -kafka -run EarlierFormats -earlier $(FORMAT1),$(FORMAT2),$(FORMAT3),$(FORMAT4),$(FORMAT5),$(FORMAT6) || failed=1; \
+	$(GO) test ./migration -count=1 -timeout 90m -kafka -run EarlierFormats -earlier $(FORMAT1),$(FORMAT2),$(FORMAT3),$(FORMAT4),$(FORMAT5),$(FORMAT6),$(FORMAT7) || failed=1; \
 	$(GO) run ./chaos -export -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) run ./chaos -import -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) test ./follow -count=1 -timeout 90m -kafka || failed=1; \

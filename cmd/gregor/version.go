@@ -12,7 +12,7 @@ import (
 )
 
 // nextVersion is the version of builds that are no release.
-const nextVersion = "0.9.0-dev"
+const nextVersion = "0.10.0-dev"
 
 // version is set by the linker in the build of a release.
 var version string

@@ -6,7 +6,7 @@
 //	chaos -seed N                     the same schedule again
 //	chaos -faults kill,storm,term     a kill loop, with groups of every type whose commits are audited
 //	chaos -clients all                Java's clients and librdkafka's beside franz-go's
-//	chaos -upgrade-from 5043f0d3      nodes of the previous release become today's one by one
+//	chaos -upgrade-from 3bb86483      nodes of the previous release become today's one by one
 //	chaos -broker kafka -import       gregor takes over the data of Apache Kafka in the middle
 //	chaos -export                     at the end, Apache Kafka must serve what gregor served
 //	chaos -follow -rounds 100         gregor follows Apache Kafka, and the clients are switched over, again and again

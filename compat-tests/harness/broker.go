@@ -193,7 +193,7 @@ func BuildGregor(dir string) (string, error) {
 }
 
 // PreviousRelease is the commit of the only release that can share a cluster with this one. The Makefile reads this line.
-const PreviousRelease = "5043f0d3"
+const PreviousRelease = "3bb86483"
 
 // BuildPrevious builds the binary of PreviousRelease, or returns $GREGOR_PREVIOUS_BIN.
 func BuildPrevious(dir string) (string, error) {

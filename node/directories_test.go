@@ -224,3 +224,29 @@ func wrongDirs(states map[string]dirState, lost bool) (wrong []string) {
 	}
 	return wrong
 }
+
+// One directory of a later release stops the whole node, although the node could run without that directory.
+func TestLaterVersionEndsTheStart(t *testing.T) {
+	t.Parallel()
+	for _, dir := range []string{"one", "two", "one/" + etcd.DirName} {
+		file := dir + "/meta.properties"
+		root := lay(t, t.TempDir(), map[string]string{
+			file:        strings.Replace(identity(clusterA, 1), "version=1", "version=2", 1),
+			"two/.lock": "",
+		})
+		v := values(t, "node.id=1", "log.dirs="+filepath.Join(root, "one")+","+filepath.Join(root, "two"),
+			"listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "schema.registry.address=127.0.0.1:0")
+		before := tree(t, root)
+		n, err := Start(t.Context(), Options{Config: v, Log: zerolog.Nop()})
+		if err == nil {
+			n.Close(t.Context())
+		}
+		var later *storage.LaterFormatError
+		if !errors.As(err, &later) || filepath.Clean(later.File) != filepath.Join(root, file) {
+			t.Errorf("%s: the start ends with %v", file, err)
+		}
+		if after := tree(t, root); after != before {
+			t.Errorf("%s: something was written:\n%s\nwas\n%s", file, after, before)
+		}
+	}
+}

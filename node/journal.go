@@ -16,6 +16,9 @@ import (
 // it changes nothing, so a clean shutdown still counts.
 func ReplayJournals(v *config.Values, log zerolog.Logger) (replayed []string, err error) {
 	files, dirs := vfs.OS{}, new(datadir.Directories)
+	if err := storage.CheckFormats(files, v.LogDirs()...); err != nil {
+		return nil, err
+	}
 	if err := dirs.Claim(files, v.LogDirs()); err != nil {
 		return nil, err
 	}

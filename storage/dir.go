@@ -191,6 +191,8 @@ func (d *logDir) identify(o *Options) error {
 		d.props.version = -1 // to be written
 	case errors.As(err, &corrupt) && slices.Contains(o.Mend, d.path):
 		d.props.version = -1
+	case isLaterFormat(err): // CheckFormats could not read the file
+		return &fatalError{err}
 	case err != nil:
 		return err
 	case p.NodeID >= 0 && p.NodeID != o.NodeID:

@@ -20,7 +20,7 @@
 //
 //	common types       types.go options.go config.go thresholds.go errors.go
 //	all logs           manager.go background.go close.go; lifecycle.go and freednames.go create and delete logs
-//	a log directory    dir*.go identity.go process.go stamp*.go probe.go; space*.go for a full disk
+//	a log directory    dir*.go identity.go formats.go process.go stamp*.go probe.go; space*.go for a full disk
 //	segments           log.go segment*.go roll.go flush.go handle.go hardlink.go
 //	writes             check.go check_cost.go inflate.go validate a batch, and append.go writes it
 //	syncs              durable.go syncer.go make records durable, the short tails through journal*.go

@@ -22,6 +22,10 @@ type Identity struct {
 // versions of gregor pass the key over.
 const siblingsKey = "gregor.directories"
 
+// laterVersionWay also names the way for an operator whose later release does not start.
+const laterVersionWay = "start the later release, and follow its steps for a rollback; " +
+	"or set version=1 in the file, which may lose data that only the later release can read"
+
 // properties are the contents of a meta.properties.
 type properties struct {
 	Identity
@@ -41,7 +45,8 @@ func ReadIdentity(files vfs.FS, dir string) (Identity, error) {
 	return p.Identity, err
 }
 
-// readProperties reads the meta.properties of a directory. Contents that make no sense are a CorruptError.
+// readProperties reads the meta.properties of a directory. Contents that make no sense are a CorruptError, and a
+// later version is a LaterFormatError.
 func readProperties(files vfs.FS, dir string) (p properties, data []byte, err error) {
 	name := path.Join(dir, metaPropertiesFile)
 	if data, err = readFile(files, name, smallFileLimit); err != nil {
@@ -62,6 +67,9 @@ func parseIdentity(name string, data []byte) (properties, error) {
 		p.version = 0
 	case "1", "":
 	default:
+		if n, err := strconv.Atoi(v); err == nil && n > 1 {
+			return properties{}, &LaterFormatError{File: name, Format: "version=" + v, Way: laterVersionWay}
+		}
 		return garbled("version %q is not known", v)
 	}
 	node := props["node.id"]

@@ -122,6 +122,9 @@ func Open(opts Options) (*Manager, error) {
 // openDirs opens the directories and loads their logs. An error of a directory takes that one offline; what is returned
 // must keep the broker from starting.
 func (m *Manager) openDirs(spaces []*dirSpace) error {
+	if err := CheckFormats(m.opts.FS, m.opts.Dirs...); err != nil {
+		return err
+	}
 	for i, name := range m.opts.Dirs {
 		d, err := openDir(&m.opts, name, spaces[i])
 		var fatal *fatalError

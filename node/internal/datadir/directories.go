@@ -63,6 +63,8 @@ type Survey struct {
 	Imported bool
 	// exported is the error for the first directory that has an export's marker.
 	exported error
+	// later is the error for the first file that a later release has written.
+	later error
 }
 
 // Directories is what a start rests on: whose the directories are. No other code
@@ -97,7 +99,7 @@ type Directories struct {
 
 // Look surveys the log directories.
 func Look(files vfs.FS, v *config.Values) Survey {
-	s := Survey{node: v.NodeID()}
+	s := Survey{node: v.NodeID(), later: storage.CheckFormats(files, v.LogDirs()...)}
 	for _, dir := range v.LogDirs() {
 		s.Logs = append(s.Logs, storage.Look(files, dir))
 		s.exported = cmp.Or(s.exported, exportedError(files, dir))
@@ -108,6 +110,7 @@ func Look(files vfs.FS, v *config.Values) Survey {
 // LookAtMetadata adds the directory of the embedded etcd to the survey.
 func (s *Survey) LookAtMetadata(dir string) {
 	s.metadata = dir
+	s.later = cmp.Or(s.later, storage.CheckFormats(vfs.OS{}, dir))
 	s.exported = cmp.Or(s.exported, exportedError(vfs.OS{}, dir))
 	s.around = storage.Look(vfs.OS{}, filepath.Dir(dir))
 	s.held, s.damage = etcd.Started(dir), etcd.Check(dir)
@@ -119,8 +122,8 @@ func (s *Survey) LookAtMetadata(dir string) {
 
 // Judge decides what the directories are. It knows nothing but what it is given.
 func Judge(s Survey) (*Directories, error) {
-	if s.exported != nil {
-		return nil, s.exported
+	if err := cmp.Or(s.later, s.exported); err != nil {
+		return nil, err
 	}
 	d := &Directories{Metadata: s.metadata, Imported: s.Imported}
 	if s.held {
@@ -291,7 +294,11 @@ func EtcdDir(v *config.Values) string {
 // CheckBackup fails unless the directories are new or belong to the cluster of the backup at path.
 func CheckBackup(v *config.Values, cluster, path string) error {
 	d := Directories{Cluster: cluster, Source: path}
-	for _, dir := range append([]string{EtcdDir(v)}, v.LogDirs()...) {
+	dirs := append([]string{EtcdDir(v)}, v.LogDirs()...)
+	if err := storage.CheckFormats(vfs.OS{}, dirs...); err != nil {
+		return err
+	}
+	for _, dir := range dirs {
 		found := storage.Look(vfs.OS{}, dir)
 		if found.Kafka != "" {
 			return kafkasError(dir, found.Kafka)

@@ -10,7 +10,7 @@ import (
 )
 
 // sendFunc blocks while the producer's buffer is full.
-type sendFunc func(value []byte, done func(error))
+type sendFunc func(key, value []byte, done func(error))
 
 // libraries start a producer. Durations in the settings are in nanoseconds.
 var libraries = map[string]func(bootstrap, topic string, settings map[string]int) (send sendFunc, stop func(), err error){
@@ -20,14 +20,19 @@ var libraries = map[string]func(bootstrap, topic string, settings map[string]int
 func startFranz(bootstrap, topic string, settings map[string]int) (sendFunc, func(), error) {
 	opts := []kgo.Opt{kgo.SeedBrokers(bootstrap)}
 	for name, value := range settings {
-		if name != "ProducerLinger" {
-			return nil, nil, fmt.Errorf("unknown setting %s", name)
+		switch {
+		case name == "ProducerLinger":
+			opts = append(opts, kgo.ProducerLinger(time.Duration(value)))
+		case name == "acks" && value == -1: // the default
+		case name == "acks" && value == 1:
+			opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		default:
+			return nil, nil, fmt.Errorf("unknown setting %s=%d", name, value)
 		}
-		opts = append(opts, kgo.ProducerLinger(time.Duration(value)))
 	}
 	cl, err := kgo.NewClient(opts...)
-	return func(value []byte, done func(error)) {
-		cl.Produce(context.Background(), &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { done(err) })
+	return func(key, value []byte, done func(error)) {
+		cl.Produce(context.Background(), &kgo.Record{Topic: topic, Key: key, Value: value}, func(_ *kgo.Record, err error) { done(err) })
 	}, cl.Close, err
 }
 
@@ -60,7 +65,11 @@ func startSarama(bootstrap, topic string, settings map[string]int) (sendFunc, fu
 			failure.Msg.Metadata.(func(error))(failure.Err)
 		}
 	}()
-	return func(value []byte, done func(error)) {
-		p.Input() <- &sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(value), Metadata: done}
+	return func(key, value []byte, done func(error)) {
+		m := &sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(value), Metadata: done}
+		if key != nil {
+			m.Key = sarama.ByteEncoder(key)
+		}
+		p.Input() <- m
 	}, p.AsyncClose, nil
 }

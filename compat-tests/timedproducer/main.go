@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// distinctValues are more than fit into a batch, so that compression gains nothing.
-const distinctValues = 4096
+// distinctBytes are more than fit into a batch, so that compression gains nothing.
+const distinctBytes = 4 << 20
 
 func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -36,10 +36,12 @@ func run(library, line string) error {
 	if err != nil {
 		return err
 	}
-	settings := map[string]int{}
+	settings, keys := map[string]int{}, false
 	for _, setting := range strings.Fields(line)[words:] {
 		name, value, _ := strings.Cut(setting, "=")
-		if d, err := time.ParseDuration(value); err == nil {
+		if setting == "keys=true" {
+			keys = true
+		} else if d, err := time.ParseDuration(value); err == nil {
 			settings[name] = int(d)
 		} else if settings[name], err = strconv.Atoi(value); err != nil {
 			return err
@@ -53,9 +55,10 @@ func run(library, line string) error {
 		return err
 	}
 	defer stop()
+	distinctValues := distinctBytes/size + 1
 	values, connected := make([]byte, distinctValues*size), make(chan error, 1)
 	rand.Read(values)
-	send(values[:size], func(err error) { connected <- err })
+	send(nil, values[:size], func(err error) { connected <- err })
 	if err := <-connected; err != nil {
 		return err
 	}
@@ -72,7 +75,11 @@ func run(library, line string) error {
 		time.Sleep(due - time.Since(start))
 		last = time.Since(start) >= until // so a flush has a record to report, however slow the machine is
 		pending.Add(1)
-		send(values[i%distinctValues*size:][:size], func(err error) {
+		var key []byte
+		if keys {
+			key = strconv.AppendInt(nil, int64(i), 10)
+		}
+		send(key, values[i%distinctValues*size:][:size], func(err error) {
 			defer pending.Done()
 			mu.Lock()
 			defer mu.Unlock()

@@ -1,11 +1,15 @@
 GO  ?= go
 OUT ?= latest.md
 
-.PHONY: bench bucket zones production durable latency quick test
+.PHONY: bench caching bucket zones production latency quick test
 
-## bench: the whole run, about 45 minutes on two CPUs
+## bench: gregor's default beside Kafka; the modelled disk needs root; about 18 minutes on two CPUs
 bench:
-	$(GO) run . -out $(OUT) $(BENCHFLAGS)
+	$(GO) run . -reps 3 -latency 2s -syscalls=false -out $(OUT) $(BENCHFLAGS)
+
+## caching: gregor with write caching beside Kafka and the floor; about 45 minutes on two CPUs
+caching:
+	$(GO) run . -caching -out $(OUT) $(BENCHFLAGS)
 
 ## bucket: backup and tiered storage, about ten minutes
 bucket:
@@ -19,17 +23,13 @@ zones:
 production:
 	$(GO) run . -only 30,31 -out $(OUT) $(BENCHFLAGS)
 
-## durable: gregor's default on a modelled disk, beside Kafka and NATS; needs root; about six minutes
-durable:
-	$(GO) run . -only 41 -latency 2s -fill=false -out $(OUT) $(BENCHFLAGS)
-
 ## latency: small writes beside bulk work, distant brokers, small batches, lz4 and idle wake-ups
 latency:
 	$(GO) run . -only 3.1,17,26,27,28 -latency 2s -warmup 12s -idle 8s -out $(OUT) $(BENCHFLAGS)
 
 ## quick: some minutes, only to see whether something broke
 quick:
-	$(GO) run . -quick $(BENCHFLAGS)
+	$(GO) run . -quick -caching $(BENCHFLAGS)
 
 ## test: the benchmark's own tests; it is made of Linux's system calls
 test:

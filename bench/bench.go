@@ -44,6 +44,8 @@ type bench struct {
 	// full are the sizes of the scenarios with full segments, and template is their log once it is written.
 	full     fullSizes
 	template *logTemplate
+	// grid has the flags of the grid.
+	grid gridSettings
 	// producers replace zonesProducers.
 	producers []string
 	// tiny is set by tests. Scenarios 3.6 to 3.8 and 29 to 31 then need only Go, and do not depend on the machine's speed.

@@ -29,7 +29,7 @@ type cluster struct {
 	// http is where each node of gregor serves profiles and metrics.
 	http     []string
 	profiler *profiler
-	// proxy is between the brokers of distantClusters. warm tells that a distant or encrypted cluster has been warmed up.
+	// proxy is between the brokers of distantClusters. warm tells that an earlier scenario has warmed the cluster up.
 	proxy delayProxy
 	warm  bool
 	// dialTLS connects to each node of encryptedClusters.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -21,15 +20,14 @@ import (
 const (
 	diskLatency = time.Millisecond
 	diskIOPS    = 3000
-	// diskBytes take memory only where they are written.
-	diskBytes = 8 << 30
 )
 
 // disk is a modelled disk with ext4 at dir. The program in disk/ serves it.
 type disk struct {
 	dir string
 	cmd *exec.Cmd
-	in  io.Closer
+	in  io.WriteCloser
+	out *bufio.Reader
 }
 
 // diskObstacle says why this process cannot have a modelled disk, or returns nil.
@@ -54,18 +52,18 @@ func diskObstacle() error {
 	return nil
 }
 
-// buildOnce builds a package of the module in a directory below bench, unless this worker has it already.
-func (b *bench) buildOnce(name, module, pkg string) (string, error) {
-	program := filepath.Join(b.dir, name)
+// buildOnce builds a package of a module, unless this worker has the program already.
+func (b *bench) buildOnce(module, pkg string) (string, error) {
+	program := filepath.Join(b.dir, filepath.Base(pkg))
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}
-	return program, buildOne(filepath.Join(filepath.Dir(harness.Root()), "bench", module), pkg, program)
+	return program, buildOne(filepath.Join(filepath.Dir(harness.Root()), module), pkg, program)
 }
 
-// newDisk mounts an empty disk. The flags are those of the program in disk/.
-func (b *bench) newDisk(flags ...string) (*disk, error) {
-	program, err := b.buildOnce("disk", ".", "./disk")
+// newDisk mounts an empty disk, which takes size bytes of memory.
+func (b *bench) newDisk(size int64) (*disk, error) {
+	program, err := b.buildOnce("bench", "./disk")
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +71,9 @@ func (b *bench) newDisk(flags ...string) (*disk, error) {
 	if d.dir, err = os.MkdirTemp(b.dir, "disk-"); err != nil {
 		return nil, err
 	}
-	usual := []string{"-dir", d.dir, "-size", fmt.Sprint(diskBytes), "-latency", diskLatency.String(), "-iops", fmt.Sprint(diskIOPS)}
-	d.cmd = exec.Command(program, append(usual, flags...)...)
+	// The first use of a virtual machine's memory is slower than the modelled disk, so the memory is touched in advance.
+	d.cmd = exec.Command(program, "-dir", d.dir, "-size", fmt.Sprint(size), "-latency", diskLatency.String(), "-iops", fmt.Sprint(diskIOPS),
+		fmt.Sprint("-populate=", !b.tiny))
 	d.cmd.Stderr = os.Stderr
 	// In a process group of its own, the program outlives a killed worker, and cleans up.
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -88,7 +87,8 @@ func (b *bench) newDisk(flags ...string) (*disk, error) {
 	if err := onAnyCPU(d.cmd.Start); err != nil {
 		return nil, err
 	}
-	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+	d.out = bufio.NewReader(out)
+	if _, err := d.out.ReadString('\n'); err != nil {
 		d.stop()
 		return nil, fmt.Errorf("the modelled disk did not start: %s", d.cmd.ProcessState)
 	}
@@ -118,51 +118,15 @@ func (d *disk) host(broker *harness.Broker) error {
 	return broker.Configure("log.dirs=" + data)
 }
 
-// sync writes all that is in the page cache to the disk.
-func (d *disk) sync() error {
-	f, err := os.Open(d.dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return unix.Syncfs(int(f.Fd()))
-}
+func (d *disk) sync() error { return syncFileSystem(d.dir) }
 
-// probe overwrites and syncs a block again and again, which is one write of the disk each time.
-func (d *disk) probe() (m sample, err error) {
-	f, err := os.CreateTemp(d.dir, "probe-")
+// writes returns how many writes of up to 256 KiB the disk has completed.
+func (d *disk) writes() (n int64, err error) {
+	if _, err = fmt.Fprintln(d.in); err == nil {
+		_, err = fmt.Fscanln(d.out, &n)
+	}
 	if err != nil {
-		return m, err
+		return 0, fmt.Errorf("count the writes of the modelled disk: %w", err)
 	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	block, took := make([]byte, 4096), make([]time.Duration, 201)
-	for i := range took {
-		began := time.Now()
-		_, err := f.WriteAt(block, 0)
-		if err = cmp.Or(err, unix.Fdatasync(int(f.Fd()))); err != nil {
-			return m, err
-		}
-		took[i] = time.Since(began)
-	}
-	m.setLatency(took[1:]) // the first write allocates the block
-	return m, nil
-}
-
-// noteDisk reports what the disk really does, because timers and FUSE add to the modelled time.
-func (b *bench) noteDisk(d *disk) error {
-	if err := d.sync(); err != nil {
-		return err
-	}
-	overwrite, err := d.probe()
-	if err != nil {
-		return err
-	}
-	appended, err := syncFiles(d.dir, 1, 4096, b.latencyTime/20)
-	if err != nil {
-		return err
-	}
-	b.report.note("The disk, measured after these turns: overwriting 4 KiB with `fdatasync` takes %.2f ms (p99 %.2f ms), and appending 4 KiB with "+
-		"`fsync` %.2f ms.", overwrite.p50, overwrite.p99, appended.p50)
-	return nil
+	return n, nil
 }

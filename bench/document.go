@@ -14,31 +14,44 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// document joins the results of the scenarios to the whole report, in the order of their numbers.
+// document joins the results of the scenarios to the whole report, in the order of their numbers, except that scenario 41 comes first.
 // plotFile is the name under which the report links to the plot, or "" for no link.
-func document(head string, results []result, plotFile string) string {
-	results = slices.SortedFunc(slices.Values(results), func(a, b result) int {
-		return slices.Compare(numberParts(a.number), numberParts(b.number))
-	})
-	var failures, aims, bodies strings.Builder
+func document(title, head string, results []result, plotFile string) string {
+	order := func(r result) []int {
+		if reportOf(r.number) == mainReport {
+			return append([]int{0}, numberParts(r.number)...)
+		}
+		return numberParts(r.number)
+	}
+	results = slices.SortedFunc(slices.Values(results), func(a, b result) int { return slices.Compare(order(a), order(b)) })
+	var warnings, failures, faster, aims, bodies strings.Builder
 	times := [][]string{{"scenario", "seconds"}}
 	for _, r := range results {
+		for _, warning := range r.Warnings {
+			fmt.Fprintf(&warnings, "\n%s\n", wrap("**"+warning+"**", ""))
+		}
 		if r.Error != "" {
 			fmt.Fprintf(&failures, "\nScenario %s:\n\n    %s\n", r.number, strings.ReplaceAll(strings.TrimSpace(r.Error), "\n", "\n    "))
+		}
+		for _, sentence := range r.KafkaFaster {
+			fmt.Fprintln(&faster, wrap(fmt.Sprintf("- Scenario %s: %s", r.number, sentence), "  "))
 		}
 		for _, aim := range r.Aims {
 			fmt.Fprintf(&aims, "| %s %s\n", r.number, aim)
 		}
 		bodies.WriteString(r.Body)
 		if r.Plot != "" && plotFile != "" {
-			fmt.Fprintf(&bodies, "\n![p99 latency against throughput](%s)\n", plotFile)
+			fmt.Fprintf(&bodies, "\n![%s](%s)\n", r.PlotTitle, plotFile)
 		}
 		times = append(times, []string{r.number, fmt.Sprintf("%.0f", r.took.Seconds())})
 	}
 	var out report
-	out.body.WriteString("# " + titleOf(results) + "\n\n" + head)
+	out.body.WriteString("# " + title + "\n" + warnings.String() + "\n" + head)
 	if failures.Len() > 0 {
 		out.body.WriteString("\n## Failed scenarios\n" + failures.String())
+	}
+	if faster.Len() > 0 && title == mainReport {
+		out.body.WriteString("\n## Where Kafka is faster\n\ngregor waits for the disk before it acknowledges, and Kafka does not.\n\n" + faster.String())
 	}
 	if aims.Len() > 0 {
 		out.body.WriteString("\n## Aims\n\nA ratio against Kafka or the floor compares CPU time, unless its row names another measure.\n")
@@ -58,25 +71,18 @@ func numberParts(number string) (parts []int) {
 	return parts
 }
 
-func titleOf(results []result) string {
-	if len(results) == 0 || slices.ContainsFunc(results, func(r result) bool { return reportOf(r.number) != reportOf(results[0].number) }) {
-		return mainReport
-	}
-	return reportOf(results[0].number)
-}
-
 // writeDocument writes the report to a file, and the plot beside it: report.md gets report.svg.
 // Without a path, the report goes to standard output and the plot is left out.
-func writeDocument(path, head string, results []result) error {
+func writeDocument(path, title, head string, results []result) error {
 	if path == "" {
-		_, err := io.WriteString(os.Stdout, document(head, results, ""))
+		_, err := io.WriteString(os.Stdout, document(title, head, results, ""))
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	plotPath := strings.TrimSuffix(path, filepath.Ext(path)) + ".svg"
-	if err := os.WriteFile(path, []byte(document(head, results, filepath.Base(plotPath))), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(document(title, head, results, filepath.Base(plotPath))), 0o644); err != nil {
 		return err
 	}
 	if at := slices.IndexFunc(results, func(r result) bool { return r.Plot != "" }); at >= 0 {
@@ -120,7 +126,7 @@ func (b *bench) describe(c conditions, title string) string {
 			fmt.Sprintf("Apache Kafka %s, KRaft, default configuration, %s, JVM flags of its own start script (`%s`).",
 				harness.KafkaVersion, c.java, strings.Join(kafkaJVM, " ")),
 			fmt.Sprintf("Before Kafka is measured, it runs the scenario's load until its compiler threads take less than %.0f%% of its CPU time, or "+
-				"until a time limit. Kafka's CPU time leaves the compiler threads out, except in 10.3 and 12, which measure a start.", 100*quietShare))
+				"until a time limit. Kafka's CPU time leaves the compiler threads out, except where a scenario measures a start.", 100*quietShare))
 	}
 	if realTime() {
 		items = append(items, "Brokers and client ran as real-time threads that take turns (SCHED_RR), ahead of all other work on the machine.")
@@ -132,7 +138,7 @@ func (b *bench) describe(c conditions, title string) string {
 		items = append(items, b.zonesMethod()...)
 	case productionReport:
 		items = append(items, b.productionMethod()...)
-	case durableReport:
+	case mainReport:
 		items = append(items, b.durableMethod()...)
 	default:
 		items = append(items, b.method()...)
@@ -186,7 +192,7 @@ func (b *bench) productionMethod() []string {
 // configuration names the settings that only gregor has in a report.
 func (b *bench) configuration(title string) string {
 	measured := b.tools
-	if title == durableReport {
+	if title == mainReport {
 		measured = measured.withDefaultDurability()
 	}
 	settings := slices.Concat(measured.mode(), measured.settings)

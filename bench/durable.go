@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -15,29 +16,38 @@ type diskBroker struct {
 	disk *disk
 }
 
-// startOnDisk starts a broker on both CPUs and on a new disk.
-func (b *bench) startOnDisk(t tools, name string, diskFlags ...string) (on diskBroker, err error) {
-	if on.disk, err = b.newDisk(diskFlags...); err != nil {
-		return on, err
+// startOn starts a broker on both CPUs, with its data on a modelled disk if one is given.
+func (b *bench) startOn(t tools, name string, modelled ...*disk) (*subject, error) {
+	s, err := t.onBothCPUs().prepare(name, b.dir)
+	if err != nil {
+		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			on.stop()
-		}
-	}()
-	if on.subject, err = t.onBothCPUs().prepare(name, b.dir); err != nil {
-		return on, err
+	if len(modelled) > 0 {
+		err = modelled[0].host(s.broker)
 	}
-	if err := on.disk.host(on.broker); err != nil {
-		return on, err
-	}
-	if name == "kafka" {
+	if err == nil && name == "kafka" {
 		// Otherwise Kafka removes no deleted topic in its first 30 s.
-		if err := on.broker.Configure("log.initial.task.delay.ms=1000"); err != nil {
-			return on, err
-		}
+		err = s.broker.Configure("log.initial.task.delay.ms=1000")
 	}
-	return on, on.start()
+	if err == nil {
+		err = s.start()
+	}
+	if err != nil {
+		s.stop()
+		return nil, err
+	}
+	return s, nil
+}
+
+// startOnDisk starts a broker on a new disk, which has room for two repetitions of bulk produce.
+func (b *bench) startOnDisk(t tools, name string) (on diskBroker, err error) {
+	if on.disk, err = b.newDisk(2*b.size + 1024*megabyte); err != nil {
+		return on, err
+	}
+	if on.subject, err = b.startOn(t, name, on.disk); err != nil {
+		on.disk.stop()
+	}
+	return on, err
 }
 
 func (on diskBroker) stop() {
@@ -46,9 +56,9 @@ func (on diskBroker) stop() {
 }
 
 // startDiskBrokers starts bench.onDisks, unless they run already.
-func (b *bench) startDiskBrokers(diskFlags ...string) error {
+func (b *bench) startDiskBrokers() error {
 	for _, name := range names(b.brokers())[len(b.onDisks):] {
-		on, err := b.startOnDisk(b.tools.withDefaultDurability(), name, diskFlags...)
+		on, err := b.startOnDisk(b.tools.withDefaultDurability(), name)
 		if err != nil {
 			return fmt.Errorf("%s on the modelled disk: %w", name, err)
 		}
@@ -73,36 +83,31 @@ func (b *bench) durableWarmup(s *subject) time.Duration {
 	return b.warmup
 }
 
-// reportDurable adds a table of costs and latencies, and what the disk really does.
-func (b *bench) reportDurable(title, unit string, rows []*series, d *disk) error {
-	b.report.costs(title, unit, rows, latencyColumns...)
-	return b.noteDisk(d)
-}
-
+// durableMethod describes the main report.
 func (b *bench) durableMethod() []string {
 	return []string{
-		fmt.Sprintf("Each broker has a modelled disk of its own, with ext4: a write of up to 256 KiB takes %s, writes overlap, and %d begin in a "+
-			"second. Reads and cache flushes cost nothing. Each scenario says what a small write really took.", diskLatency, diskIOPS),
-		"gregor syncs before it acknowledges, which is its default. Kafka does not sync, which is its default. A row names any other mode. All writes have acks=all.",
-		"Brokers and disks share both CPUs with the clients. Median (least–most). CPU is the broker process's own clock, without the disk's.",
+		"gregor syncs before it acknowledges, which is its default. Kafka does not sync, which is its default. A row names any other mode. " +
+			"Writes have acks=all. Both brokers: `" + strings.Join(common, " ") + "`.",
+		fmt.Sprintf("A modelled disk has ext4, and serves one broker: a write of up to 256 KiB takes %s, writes overlap, and %d begin in a "+
+			"second. Reads and cache flushes cost nothing. Scenarios 41.2 to 41.5 use such disks, the grid names the disk of each point, and the "+
+			"other scenarios use the machine's own disk. W is the time of one direct durable write of 4 KiB, measured beside the turns.", diskLatency, diskIOPS),
+		fmt.Sprintf("In 1 and 12, the broker runs on CPU %d and the client on CPU %d. Elsewhere, brokers, clients and modelled disks share both "+
+			"CPUs. A point of the grid is one turn. The other figures are the median (least–most) of up to %d turns. CPU is the broker "+
+			"process's own clock, without the disk's.", brokerCPU, clientCPU, b.reps),
+		fmt.Sprintf("Bulk produce writes %d MiB in a turn. The floor is a program that only receives and writes the same bytes, and does not sync.", b.size/megabyte),
 	}
 }
 
 // durableBulk measures bulk produce until all of it is on the disk.
 func (b *bench) durableBulk() error {
-	// The first use of a virtual machine's memory is slower than the modelled disk, so these disks are small and touched in advance.
-	defer b.stopDiskBrokers()
-	if err := b.startDiskBrokers("-populate", "-size", fmt.Sprint(2*b.size+1024*megabyte)); err != nil {
-		return err
-	}
 	for _, bulk := range bulkShapes {
-		b.logf("scenario 41.11: bulk produce with a final sync, %s", bulk.name)
+		b.logf("scenario 41.4: bulk produce with a final sync, %s", bulk.name)
 		var cs []contender
 		for _, on := range b.onDisks {
 			c := contender{on.name, on.subject, func(timed func(int64, func() error) error) error {
 				return b.produceAndSync(on, bulk.shape, timed)
 			}}
-			if err := b.warmUp(on.subject, b.warmup/3, func() error { return c.run(untimed) }); err != nil {
+			if err := b.warmUp(on.subject, b.warmup/4, func() error { return c.run(untimed) }); err != nil {
 				return err
 			}
 			cs = append(cs, c)
@@ -111,11 +116,12 @@ func (b *bench) durableBulk() error {
 		if err != nil {
 			return err
 		}
-		b.report.table("41.11 Bulk produce with a final sync: "+bulk.name, "GB", rows)
+		b.report.table("41.4 Bulk produce with a final sync: "+bulk.name, "GB", rows)
 		b.report.gainAim("bulk throughput against Kafka without fsync but with a final sync, "+bulk.name, rows, "gregor", "kafka", 1)
+		b.report.compareRates("bulk produce with a final sync on the modelled disk, "+bulk.name, rows)
 	}
 	b.report.note("One producer with %d requests in flight writes %d MiB. For each broker, the time ends after a `syncfs` of its disk.", inFlight, b.size/megabyte)
-	return b.noteDisk(b.onDisks[0].disk)
+	return nil
 }
 
 // produceAndSync is produceOnce with a final sync. It returns when the disk has room again.

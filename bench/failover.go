@@ -87,6 +87,9 @@ func (b *bench) failover() error {
 	}
 	b.report.failovers(cs, rows)
 	if b.kafka != nil {
+		for _, f := range faults {
+			b.report.compare("the failover after a "+f.name, "%.0f ms", spreadOf(rows["gregor"][f.name]).median, spreadOf(rows["kafka"][f.name]).median)
+		}
 		b.report.note("Kafka is measured once for each fault. It notices a dead broker after `broker.session.timeout.ms`, which is 9 s.")
 	}
 	return nil

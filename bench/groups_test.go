@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,8 +25,9 @@ func TestWanted(t *testing.T) {
 		{"25", "25.1", true},
 		{"1", "12", false},
 	} {
-		if got := wanted(c.only, c.number); got != c.want {
-			t.Errorf("-only %q, scenario %s: %v", c.only, c.number, got)
+		list, _, err := selectScenarios(c.only, true)
+		if got := slices.ContainsFunc(list, func(sc scenario) bool { return sc.number == c.number }); got != c.want || err != nil {
+			t.Errorf("-only %q, scenario %s: %v, %v", c.only, c.number, got, err)
 		}
 	}
 }

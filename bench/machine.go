@@ -213,6 +213,12 @@ func freeMemory() int64 {
 	return int64(info.Freeram) * int64(info.Unit)
 }
 
+func totalMemory() int64 {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // fails only for an invalid address
+	return int64(info.Totalram) * int64(info.Unit)
+}
+
 // machine describes where this ran.
 func machine() string {
 	var un unix.Utsname

@@ -1,7 +1,8 @@
 // Command bench measures gregor beside Apache Kafka and beside the machine's
-// floor (see floor/), in one run, with equal settings, and writes a report.
+// floor (see floor/), in one run, and writes a report.
 //
-//	make bench            from the top of the tree: about 45 minutes
+//	make bench            from the top of the tree: gregor's default, in about 18 minutes
+//	go run . -caching     the scenarios with write caching, in about 45 minutes
 //	go run . -quick       smaller sizes, to see whether something broke
 //	go run . -only 4      one scenario
 //
@@ -11,7 +12,8 @@
 // machine does hits all alike.
 //
 //	main.go       flags; bench.go: the settings and the brokers of a run
-//	scenarios.go  the list of scenarios, each of which has a file of its own
+//	scenarios.go  the list of scenarios, each of which has a file of its own;
+//	              selection.go: their reports
 //	supervisor.go time limits; worker.go: the process that runs the scenarios
 //	measure.go    repetitions, medians; jvm.go: warming Kafka up
 //	client.go     a client that costs next to nothing: encoded requests are
@@ -29,7 +31,8 @@
 //	zones.go      replication through a bucket; zones_cluster.go: its brokers
 //	full.go       a broker with full segments, for the scenarios in full_*.go
 //	disk.go       a modelled disk (see disk/); durable*.go: its scenarios;
-//	              nats.go: their second peer
+//	              disk_probe.go: W, and other calls to any disk
+//	grid_*.go     measuring the grid, whose points, aims and plot are in grid/
 //	delay*.go     topics with a delay; share_retries.go: jobs that fail
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
 //	report.go     a scenario's Markdown; document.go: the whole report; plot.go: SVG
@@ -43,19 +46,22 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
+
+	"github.com/gregor-broker/gregor/bench/grid"
 )
 
 // memoryFileSystem holds the data of the scenarios with very many partitions.
 const memoryFileSystem = "/dev/shm"
 
-// options are the flags that only the supervisor uses.
+// options are what only the supervisor uses.
 type options struct {
-	only, out, scratch string
-	limit              time.Duration
-	patience           float64
+	// list has the scenarios to run, and title is that of their report.
+	list                []scenario
+	title, out, scratch string
+	limit               time.Duration
+	patience            float64
 }
 
 func main() {
@@ -89,7 +95,20 @@ func parseFlags() (b *bench, opts options, err error) {
 	var profiles profiler
 	quick := flag.Bool("quick", false, "small sizes: numbers that only show what broke")
 	size := flag.Int64("size", 384, "MiB per repetition")
-	flag.StringVar(&opts.only, "only", "", "scenarios to run, such as 1,4 (all but 25, 29 to 31 and 41)")
+	only := flag.String("only", "", "scenarios to run, such as 1,4 (those of the main report: 1, 12, 15, 17 and 41)")
+	caching := flag.Bool("caching", false, "run gregor with write caching, as any scenario outside the main report does; without -only, run all but 25, 29 to 31 and 41")
+	flag.Func("points", "run only these points of the grid, such as 'java,40MB/s,200p,1KB,1b,modelled'; separate points with spaces, or repeat the flag", func(v string) error {
+		points, err := grid.Parse(v)
+		b.grid.points = append(b.grid.points, points...)
+		return err
+	})
+	flag.Uint64Var(&b.grid.seed, "seed", 0, "seed of the grid's drawn points (a new seed)")
+	flag.IntVar(&b.grid.draws, "draws", 3, "points that the grid draws beside its fixed points")
+	flag.DurationVar(&b.grid.turn, "turn", 3*time.Second, "usual length of a turn in the grid; from 61s on, each turn includes a release of the journal")
+	flag.Func("binary", "binary of gregor to measure, like $GREGOR_BIN (a build of the tree)", func(path string) error {
+		path, err := filepath.Abs(path)
+		return errors.Join(err, os.Setenv("GREGOR_BIN", path))
+	})
 	flag.StringVar(&opts.out, "out", "", "report to write, with the plot beside it (standard output, no plot)")
 	flag.StringVar(&opts.scratch, "dir", "", "where the brokers keep their data, the same file system for all (a temporary directory)")
 	flag.DurationVar(&opts.limit, "limit", 0, "time limit of the whole run; scenarios that it cuts off count as failed (none)")
@@ -132,9 +151,21 @@ func parseFlags() (b *bench, opts options, err error) {
 		return nil
 	})
 	flag.Parse()
-	if *quick {
-		err = quicken()
+	if b.grid.points != nil {
+		// The grid warms the memory for each of its turns.
+		err = setUnlessGiven(map[string]string{"only": gridScenario, "fill": "false", "size": "16"})
 	}
+	if *quick {
+		err = errors.Join(err, setUnlessGiven(quickFlags))
+	}
+	if b.grid.turn <= 0 {
+		err = errors.Join(err, errors.New("-turn must be positive"))
+	}
+	if err != nil {
+		return nil, opts, err
+	}
+	opts.list, opts.title, err = selectScenarios(*only, *caching)
+	b.tools.durable = opts.title == mainReport
 	b.size, b.full.segment = *size*megabyte, *segment*megabyte
 	if profiles.dir != "" {
 		b.tools.profiler = &profiles
@@ -142,17 +173,20 @@ func parseFlags() (b *bench, opts options, err error) {
 	return b, opts, err
 }
 
-// quicken makes everything small that was not asked for by a flag of its own.
-func quicken() error {
+// quickFlags make everything small.
+var quickFlags = map[string]string{
+	"size": "128", "warmup": "2s", "reps": "3", "latency": "2s", "idle": "2s", "syscalls": "false", "fill": "false",
+	"groups": "100", "members": "50", "offsets": "50000", "turn": "1s", "draws": "0",
+	"consumers": "1000", "backlog": "30000", "keys": "500000", "partitions": "5000",
+	"backup-partitions": "1000", "cold-partitions": "300", "cold-objects": "20", "backup-interval": "5s",
+	"full-partitions": "50", "segment": "64", "delayed-partitions": "100", "waiting": "100000",
+}
+
+// setUnlessGiven sets the flags that have no value of their own yet.
+func setUnlessGiven(values map[string]string) error {
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for name, value := range map[string]string{
-		"size": "128", "warmup": "2s", "reps": "3", "latency": "2s", "idle": "2s", "syscalls": "false", "fill": "false",
-		"groups": "100", "members": "50", "offsets": "50000",
-		"consumers": "1000", "backlog": "30000", "keys": "500000", "partitions": "5000",
-		"backup-partitions": "1000", "cold-partitions": "300", "cold-objects": "20", "backup-interval": "5s",
-		"full-partitions": "50", "segment": "64", "delayed-partitions": "100", "waiting": "100000",
-	} {
+	for name, value := range values {
 		if given[name] {
 			continue
 		}
@@ -165,10 +199,6 @@ func quicken() error {
 
 // supervise builds the programs, has workers run the scenarios, and writes the report after each scenario.
 func (b *bench) supervise(opts options) (err error) {
-	list := slices.DeleteFunc(slices.Clone(scenarios), func(sc scenario) bool { return !wanted(opts.only, sc.number) })
-	if len(list) == 0 {
-		return fmt.Errorf("-only %s names no scenario; README.md in bench lists them", opts.only)
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if opts.limit > 0 {
@@ -193,11 +223,11 @@ func (b *bench) supervise(opts options) (err error) {
 				ending = "FAILED: " + last.Error
 			}
 			b.logf("scenario %s took %.0f s, %s since the start: %s", last.number, last.took.Seconds(), time.Since(began.began).Round(time.Second), ending)
-			if opts.out == "" && len(results) < len(list) {
+			if opts.out == "" && len(results) < len(opts.list) {
 				return nil
 			}
-			return writeDocument(opts.out, b.describe(began, titleOf(results)), results)
+			return writeDocument(opts.out, opts.title, b.describe(began, opts.title), results)
 		},
 	}
-	return s.run(ctx, list)
+	return s.run(ctx, opts.list)
 }

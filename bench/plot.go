@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-broker/gregor/bench/svg"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -32,9 +33,6 @@ const (
 	plotLeft, plotRight   = 72, 700
 	plotTop, plotBottom   = 64, 344
 )
-
-// The plot has no background. Its colors have a contrast of at least 3 to 1 on white and on black.
-const plotInk = "#768390"
 
 var plotStyles = map[string]struct{ label, color, dashes string }{
 	"gregor": {"gregor", "#2f81f7", "none"},
@@ -67,36 +65,25 @@ func (a axes) y(ms float64) float64 {
 	return plotBottom - (math.Log10(ms)-a.low)/(a.high-a.low)*(plotBottom-plotTop)
 }
 
-// canvas collects the elements of an SVG.
-type canvas struct{ strings.Builder }
+// canvas adds the elements of this plot.
+type canvas struct{ *svg.Canvas }
 
-func (c *canvas) add(format string, args ...any) { fmt.Fprintf(c, format+"\n", args...) }
-
-func (c *canvas) text(x, y float64, anchor, text string) {
-	c.add(`<text x="%.1f" y="%.1f" text-anchor="%s">%s</text>`, x, y, anchor, text)
-}
-
-func (c *canvas) gridLine(x1, y1, x2, y2 float64) {
-	c.add(`<path d="M%.1f %.1fL%.1f %.1f" stroke="%s" stroke-opacity="0.3"/>`, x1, y1, x2, y2, plotInk)
-}
-
-func (c *canvas) marker(x, y float64, color string, overloaded bool) {
+func (c canvas) marker(x, y float64, color string, overloaded bool) {
 	if overloaded {
-		c.add(`<path d="M%.1f %.1fl10 10m0 -10l-10 10" fill="none" stroke="%s" stroke-width="2.5"/>`, x-5, y-5, color)
+		c.Add(`<path d="M%.1f %.1fl10 10m0 -10l-10 10" fill="none" stroke="%s" stroke-width="2.5"/>`, x-5, y-5, color)
 	} else {
-		c.add(`<circle cx="%.1f" cy="%.1f" r="3.5" fill="%s"/>`, x, y, color)
+		c.Add(`<circle cx="%.1f" cy="%.1f" r="3.5" fill="%s"/>`, x, y, color)
 	}
 }
+
+const sweepPlotTitle = "p99 latency against throughput"
 
 // plot draws p99 latency against throughput as an SVG.
 func plot(curves []curve) string {
 	const title = "Three brokers on two CPUs, three replicas, acks=all, batches of 2 KB"
 	a := axesFor(curves)
-	var c canvas
-	c.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" `+
-		`font-family="Helvetica, Arial, sans-serif" font-size="14" fill="%s">`, plotWidth, plotHeight, plotInk)
-	c.add(`<title>p99 latency against throughput. %s</title>`, title)
-	c.text(plotLeft, 20, "start", title)
+	c := canvas{svg.New(plotWidth, plotHeight, 14, sweepPlotTitle+". "+title)}
+	c.Text(plotLeft, 20, "start", title)
 	c.grid(a)
 	legend := float64(plotLeft)
 	for _, line := range curves {
@@ -107,30 +94,29 @@ func plot(curves []curve) string {
 			c.marker(a.x(p.records), a.y(p.p99), style.color, p.overloaded)
 		}
 		// The second part of the path is the line's sample in the legend.
-		c.add(`<path d="M%sM%.0f 42h28" fill="none" stroke="%s" stroke-width="2" stroke-dasharray="%s"/>`,
+		c.Add(`<path d="M%sM%.0f 42h28" fill="none" stroke="%s" stroke-width="2" stroke-dasharray="%s"/>`,
 			strings.Join(path, "L"), legend, style.color, style.dashes)
-		c.text(legend+36, 47, "start", style.label)
+		c.Text(legend+36, 47, "start", style.label)
 		legend += 64 + 7*float64(len(style.label))
 	}
-	c.marker(legend+5, 42, plotInk, true)
-	c.text(legend+18, 47, "start", "offered rate not reached")
-	c.add(`</svg>`)
+	c.marker(legend+5, 42, svg.Ink, true)
+	c.Text(legend+18, 47, "start", "offered rate not reached")
 	return c.String()
 }
 
 // grid draws the lines and the labels of both axes.
-func (c *canvas) grid(a axes) {
+func (c canvas) grid(a axes) {
 	for records := 0.0; records <= a.most; records += a.step {
-		c.gridLine(a.x(records), plotTop, a.x(records), plotBottom)
-		c.text(a.x(records), plotBottom+20, "middle", fmt.Sprintf("%g", records/1000))
+		c.GridLine(a.x(records), plotTop, a.x(records), plotBottom)
+		c.Text(a.x(records), plotBottom+20, "middle", fmt.Sprintf("%g", records/1000))
 	}
 	for power := a.low; power <= a.high; power++ {
 		ms := math.Pow(10, power)
-		c.gridLine(plotLeft, a.y(ms), plotRight, a.y(ms))
-		c.text(plotLeft-8, a.y(ms)+5, "end", fmt.Sprintf("%g", ms))
+		c.GridLine(plotLeft, a.y(ms), plotRight, a.y(ms))
+		c.Text(plotLeft-8, a.y(ms)+5, "end", fmt.Sprintf("%g", ms))
 	}
-	c.text((plotLeft+plotRight)/2, plotHeight-12, "middle", "throughput, thousand records of 1 KB per second")
-	c.add(`<g transform="translate(18 %d) rotate(-90)">`, (plotTop+plotBottom)/2)
-	c.text(0, 0, "middle", "p99 produce latency, ms (log scale)")
-	c.add(`</g>`)
+	c.Text((plotLeft+plotRight)/2, plotHeight-12, "middle", "throughput, thousand records of 1 KB per second")
+	c.Add(`<g transform="translate(18 %d) rotate(-90)">`, (plotTop+plotBottom)/2)
+	c.Text(0, 0, "middle", "p99 produce latency, ms (log scale)")
+	c.Add(`</g>`)
 }

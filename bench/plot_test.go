@@ -17,7 +17,7 @@ func TestPlot(t *testing.T) {
 		t.Errorf("axes %+v", a)
 	}
 	dir := t.TempDir()
-	if err := writeDocument(filepath.Join(dir, "r.md"), "", []result{{outcome: outcome{Plot: plot(curves)}, number: "18"}}); err != nil {
+	if err := writeDocument(filepath.Join(dir, "r.md"), cachingReport, "", []result{{outcome: outcome{Plot: plot(curves)}, number: "18"}}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(filepath.Join(dir, "r.md")); err != nil || !strings.Contains(string(text), "](r.svg)") {

@@ -87,6 +87,12 @@ func (b *bench) bulkProduce() error {
 			return err
 		}
 		b.report.table("1. Bulk produce, uncompressed: "+bulk.name, "GB", all)
+		if b.tools.durable { // the floor does not sync
+			b.report.ratioAim("bulk produce against Kafka, "+bulk.name, all, "gregor", "kafka", (*series).cpuPerGB, 0.75)
+			b.report.compareRates("bulk produce without a final sync, "+bulk.name, all)
+			b.report.compareTimes("a GB of bulk produce, "+bulk.name, "%.2f s of CPU time", all, (*series).cpuPerGB)
+			continue
+		}
 		b.report.ratioAim("bulk produce against Kafka, "+bulk.name, all, "gregor", "kafka", (*series).cpuPerGB, 0.5)
 		b.report.ratioAim("bulk produce against the floor, "+bulk.name, all, "gregor", "floor", (*series).cpuPerGB, 1.5)
 	}

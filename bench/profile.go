@@ -13,18 +13,27 @@ import (
 )
 
 // profiler takes one CPU profile for each scenario, of the first gregor that the scenario
-// measures. A nil profiler takes none.
+// measures, and one for each point of the grid. A nil profiler takes none.
 type profiler struct {
 	dir     string
 	seconds int
 	// file is the name of the profile that is due, and empty once that profile has begun.
-	file    string
+	file string
+	// length is that of the profile that is due.
+	length  time.Duration
 	running sync.WaitGroup
 }
 
 func (p *profiler) expect(scenario string) {
 	if p != nil {
-		p.file = "scenario-" + scenario + ".pprof"
+		p.expectFile("scenario-"+scenario, time.Duration(p.seconds)*time.Second)
+	}
+}
+
+// expectFile makes a profile due whose name and length differ from the scenario's.
+func (p *profiler) expectFile(name string, length time.Duration) {
+	if p != nil {
+		p.file, p.length = name+".pprof", length
 	}
 }
 
@@ -33,10 +42,10 @@ func (p *profiler) begin(addr string) {
 	if p == nil || p.file == "" || addr == "" {
 		return
 	}
-	path := filepath.Join(p.dir, p.file)
+	path, seconds := filepath.Join(p.dir, p.file), max(int(p.length.Seconds()), 1)
 	p.file = ""
 	p.running.Go(func() {
-		data, err := get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", addr, p.seconds))
+		data, err := get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", addr, seconds))
 		if err == nil {
 			err = errors.Join(os.MkdirAll(p.dir, 0o755), os.WriteFile(path, data, 0o644))
 		}

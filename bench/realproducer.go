@@ -24,8 +24,8 @@ const realRecordBytes = 1000
 //
 // The program prints an empty line when its clock starts. At the end it prints one line, with a word for each record that completed
 // between FROM and UNTIL: the time since the record was due, or the name of an error. If FLUSH is true, it also waits for the remaining
-// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible. For Java and librdkafka,
-// the setting keys=true gives each record a key of its own.
+// records, and prints them too. Times are in nanoseconds. For Java, the rate 0 means as fast as possible. Except for
+// kafka-python, the setting keys=true gives each record a key of its own.
 type realProducer struct {
 	name string
 	cmd  *exec.Cmd
@@ -62,8 +62,8 @@ func (b *bench) startProducer(library string) (*realProducer, error) {
 	case "librdkafka", "kafka-python":
 		return startPythonProducer(library)
 	}
-	program := filepath.Join(b.dir, "timedproducer")
-	if err := buildOne(harness.Root(), "./timedproducer", program); err != nil {
+	program, err := b.buildOnce("compat-tests", "./timedproducer")
+	if err != nil {
 		return nil, err
 	}
 	return startRealProducer(library, program, library)

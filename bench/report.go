@@ -13,7 +13,11 @@ type report struct {
 	aims []string
 	body strings.Builder
 	// plot is an SVG.
-	plot string
+	plot, plotTitle string
+	// kafkaFaster has a sentence for each result in which Kafka is better than gregor.
+	kafkaFaster []string
+	// warnings say what was left out.
+	warnings []string
 	// warmups say how each of Kafka's warm-ups ended.
 	warmups []string
 }
@@ -133,6 +137,27 @@ func (r *report) gainAim(what string, all []*series, of, to string, least float6
 	}
 	got := a.spread(sample.perSecond).median / b.spread(sample.perSecond).median
 	r.aims = append(r.aims, fmt.Sprintf("| %s | %.2f | at least %g | %s |", what+stillCompiling(b), got, least, verdict(least, got)))
+}
+
+// compare notes a cost if Kafka's is the lower one. The format prints a cost with its unit.
+func (r *report) compare(what, format string, gregor, kafka float64) {
+	if kafka < gregor {
+		r.kafkaFaster = append(r.kafkaFaster, fmt.Sprintf("For %s, Kafka takes "+format+" and gregor "+format+".", what, kafka, gregor))
+	}
+}
+
+// compareTimes is compare for the rows of a table.
+func (r *report) compareTimes(what, format string, all []*series, cost func(*series) spread) {
+	if gregor, kafka := find(all, "gregor"), find(all, "kafka"); gregor != nil && kafka != nil {
+		r.compare(what, format, cost(gregor).median, cost(kafka).median)
+	}
+}
+
+// compareRates notes a throughput if Kafka's is the higher one.
+func (r *report) compareRates(what string, all []*series) {
+	if gregor, kafka := find(all, "gregor"), find(all, "kafka"); gregor != nil && kafka != nil && kafka.rate().median > gregor.rate().median {
+		r.kafkaFaster = append(r.kafkaFaster, fmt.Sprintf("In %s, Kafka reaches %.0f MB/s and gregor %.0f MB/s.", what, kafka.rate().median, gregor.rate().median))
+	}
 }
 
 // stillCompiling returns a warning about a ratio to s, or "".

@@ -1,8 +1,7 @@
 package main
 
 import (
-	"slices"
-	"strings"
+	"fmt"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -61,6 +60,11 @@ var scenarios = []scenario{
 	{number: "10.4", run: (*bench).settle, limit: 4 * time.Minute, needs: "Kafka's Java consumer, and Python with librdkafka"},
 	{number: "13", run: (*bench).transactions, limit: 4 * time.Minute},
 	{number: "12", run: (*bench).startAndFootprint, limit: 3 * time.Minute},
+	{number: "41.2", run: (*bench).oneAtATime, uses: diskBrokers, limit: 4 * time.Minute},
+	{number: "41.3", run: (*bench).durableTransactions, uses: diskBrokers, limit: 3 * time.Minute},
+	{number: "41.4", run: (*bench).durableBulk, uses: diskBrokers, limit: 4 * time.Minute},
+	{number: "41.5", run: (*bench).firstWrite, uses: diskBrokers, limit: 4 * time.Minute},
+	{number: gridScenario, run: (*bench).measureGrid, uses: ownBrokers, limit: 25 * time.Minute},
 	{number: "17", run: (*bench).replicatedSmallBatches, uses: sharedClusters, limit: 7 * time.Minute},
 	{number: "18", run: (*bench).sweep, uses: sharedClusters, limit: 4 * time.Minute},
 	{number: "19.2", run: (*bench).flushReplicated, uses: sharedClusters, limit: 3 * time.Minute},
@@ -123,52 +127,11 @@ var scenarios = []scenario{
 	{number: "31.3", run: (*bench).startAfterKill, uses: ownBrokers, limit: 6 * time.Minute},
 	{number: "31.4", run: (*bench).followerTruncation, uses: ownBrokers, limit: 8 * time.Minute},
 	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 8 * time.Minute},
-	defaultProducerScenario("41.1", "franz-go", 12),
-	defaultProducerScenario("41.2", "franz-go", 200),
-	defaultProducerScenario("41.3", "Java", 12),
-	defaultProducerScenario("41.4", "Java", 200),
-	defaultProducerScenario("41.5", "librdkafka", 12),
-	defaultProducerScenario("41.6", "librdkafka", 200),
-	{number: "41.7", run: (*bench).durableTransactions, uses: diskBrokers, limit: 3 * time.Minute},
-	oneAtATimeScenario("41.8", 1, 1, 3.5),
-	oneAtATimeScenario("41.9", 16, 12, 8),
-	{number: "41.10", run: (*bench).durableCluster, uses: ownBrokers, limit: 5 * time.Minute},
-	{number: "41.11", run: (*bench).durableBulk, uses: ownBrokers, limit: 4 * time.Minute},
-}
-
-const (
-	mainReport       = "gregor beside Apache Kafka and the machine's floor"
-	bucketReport     = "Backup and tiered storage"
-	zonesReport      = "Replication through a bucket"
-	productionReport = "Compressed batches over TLS, and full segments"
-	durableReport    = "Durable writes on a modelled disk"
-)
-
-// reportOf returns the title of a scenario's report. Scenarios outside the main report run only if they are asked for.
-func reportOf(number string) string {
-	switch whole, _, _ := strings.Cut(number, "."); whole {
-	case "25":
-		return bucketReport
-	case "29":
-		return zonesReport
-	case "30", "31":
-		return productionReport
-	case "41":
-		return durableReport
-	}
-	return mainReport
-}
-
-// wanted tells whether a scenario was asked for; 10 asks for all of 10.1, 10.2...
-func wanted(only, number string) bool {
-	whole, _, _ := strings.Cut(number, ".")
-	asked := strings.Split(only, ",")
-	return only == "" && reportOf(number) == mainReport || slices.Contains(asked, number) || slices.Contains(asked, whole)
 }
 
 // obstacle says why this machine cannot run a scenario, or returns nil.
 func (sc scenario) obstacle() error {
-	if reportOf(sc.number) == durableReport {
+	if sc.uses == diskBrokers {
 		return diskObstacle()
 	}
 	return nil
@@ -179,8 +142,8 @@ func (sc scenario) obstacle() error {
 func (b *bench) runScenario(sc scenario) error {
 	b.report = &report{}
 	if obstacle := sc.obstacle(); obstacle != nil {
-		b.logf("scenario %s is skipped: %s", sc.number, obstacle)
-		b.report.note("Scenario %s was skipped: %s.", sc.number, obstacle)
+		b.report.warnings = []string{fmt.Sprintf("SCENARIO %s IS LEFT OUT: %s.", sc.number, obstacle)}
+		b.logf("%s", b.report.warnings[0])
 		return nil
 	}
 	if sc.uses != singleBrokers {

@@ -24,6 +24,17 @@ func TestScenarios(t *testing.T) {
 	if !harness.Full() {
 		t.Skip("starts brokers and clusters: set GREGOR_TEST_FULL=1")
 	}
+	t.Run("default", func(t *testing.T) {
+		// TestTinyGrid runs the grid.
+		runScenarios(t, tools{durable: true}, func(number string) bool { return inMainReport(number) && number != gridScenario })
+	})
+	t.Run("caching", func(t *testing.T) {
+		runScenarios(t, tools{}, func(number string) bool { return reportOf(number) != mainReport })
+	})
+}
+
+func startTinyBench(t *testing.T, mode tools) *bench {
+	t.Helper()
 	b := &bench{
 		dir: t.TempDir(), memoryDir: t.TempDir(), noKafka: true, tiny: true, producers: []string{"sarama Producer.MaxMessageBytes=4000000"},
 		reps: 1, size: 2 * megabyte, latencyTime: 200 * time.Millisecond, idle: 10 * time.Millisecond,
@@ -32,7 +43,7 @@ func TestScenarios(t *testing.T) {
 		full:    fullSizes{partitions: 3, segment: 4 * megabyte},
 		delayed: delaySizes{partitions: 10, waiting: 1000},
 		waits:   waits{longPoll: 50 * time.Millisecond},
-		tools:   tools{settings: []string{"group.initial.rebalance.delay.ms=0"}},
+		tools:   mode.with("group.initial.rebalance.delay.ms=0"),
 	}
 	t.Cleanup(b.stop)
 	if err := b.tools.build(b.dir); err != nil {
@@ -41,7 +52,15 @@ func TestScenarios(t *testing.T) {
 	if err := b.start(); err != nil {
 		t.Fatal(err)
 	}
+	return b
+}
+
+func runScenarios(t *testing.T, mode tools, chosen func(number string) bool) {
+	b := startTinyBench(t, mode)
 	for _, sc := range scenarios {
+		if !chosen(sc.number) {
+			continue
+		}
 		t.Run(sc.number, func(t *testing.T) {
 			if sc.needs != "" {
 				t.Skipf("needs %s: run it with `go run . -quick -only %s`", sc.needs, sc.number)

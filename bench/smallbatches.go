@@ -40,7 +40,11 @@ func (b *bench) replicatedSmallBatches() error {
 	if err := floor.start(b.tools.floor, b.dir); err != nil {
 		return err
 	}
-	rows, err := b.measureTraffic(append(all, &floor.traffic), smallRate, 7*b.warmup) // three new JVMs compile on two CPUs
+	warmup := 7 * b.warmup // three new JVMs compile on two CPUs
+	if b.clusters[0].warm {
+		warmup = 3 * b.warmup / 2
+	}
+	rows, err := b.measureTraffic(append(all, &floor.traffic), smallRate, warmup)
 	if err != nil {
 		return err
 	}
@@ -48,7 +52,13 @@ func (b *bench) replicatedSmallBatches() error {
 	b.report.note("%s The offered load is %d batches per second. CPU time is that of all brokers. The floor is three "+
 		"single-threaded servers that exchange the same messages and write the same batches, and check nothing.", smallLoadText, smallRate*smallShape.batches)
 	b.report.ratioAim("small batches with three replicas against Kafka", rows, "gregor", "kafka", (*series).cpuEach, 0.5)
-	b.report.ratioAim("small batches with three replicas against the floor", rows, "gregor", "floor", (*series).cpuEach, 2.5)
+	if b.tools.durable {
+		b.report.compareTimes("a small batch with three replicas", "%.0f µs of CPU time", rows, (*series).cpuEach)
+		b.report.compareTimes("the p50 of small batches with three replicas", "%.2f ms", rows, (*series).p50)
+		b.report.compareTimes("the p99 of small batches with three replicas", "%.1f ms", rows, (*series).p99)
+	} else { // the floor does not sync
+		b.report.ratioAim("small batches with three replicas against the floor", rows, "gregor", "floor", (*series).cpuEach, 2.5)
+	}
 	if kafka := find(rows, "kafka"); kafka != nil {
 		reached := kafka.spread(sample.perSecond).median / float64(smallRate*smallShape.batches)
 		b.report.leastAim("the part of the offered rate that Kafka sustains, %", 100*reached, 95)

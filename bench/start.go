@@ -76,6 +76,10 @@ func (b *bench) startAndFootprint() error {
 		}
 	}
 	b.report.footprint(order, first, rss, anon, idleCPU, after, sizes, b.idle)
+	if b.kafka != nil {
+		b.report.compare("a start", "%.0f ms", spreadOf(first["gregor"]).median, spreadOf(first["kafka"]).median)
+		b.report.compare("an idle broker", "%.0f MB of memory", rss["gregor"], rss["kafka"])
+	}
 	b.report.limitAim("start to first acknowledged record, ms", spreadOf(first["gregor"]).median, 150)
 	// The rest of the resident memory is clean pages of the binary. How many the kernel maps depends on how the file was cached.
 	b.report.limitAim("private memory when idle, MB", anon["gregor"], 12)

@@ -91,6 +91,11 @@ func (t tools) withDefaultDurability() tools {
 	return t
 }
 
+func (t tools) withWriteCaching() tools {
+	t.durable = false
+	return t
+}
+
 // mode returns the settings that decide whether gregor syncs.
 func (t tools) mode() []string {
 	if t.durable {

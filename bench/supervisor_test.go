@@ -58,7 +58,7 @@ func TestSupervisorGoesOnAfterFailures(t *testing.T) {
 			t.Errorf("%s has %v, %v", dir, left, err)
 		}
 	}
-	text := document("", results, "")
+	text := document(cachingReport, "", results, "")
 	for _, want := range []string{"Scenario 2:\n\n    broken\n", "half a table", "Scenario 4:\n\n    no result within 1ms\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)

@@ -61,6 +61,6 @@ func (b *bench) sweep() error {
 		"clients share two CPUs, while the other cluster is idle. A broker's last row is the first rate of which it reached less than %.0f%% "+
 		"in two attempts.",
 		smallLoadText, b.latencyTime, 100*sweepReached)
-	b.report.plot = plot(curves)
+	b.report.plot, b.report.plotTitle = plot(curves), sweepPlotTitle
 	return nil
 }

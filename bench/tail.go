@@ -52,6 +52,25 @@ func newTailGroup(topic string, connection ...kgo.Opt) (*tailGroup, error) {
 	return g, nil
 }
 
+// newTailReaders returns up to n consumers with default settings that share the partitions without a group, which would take seconds to form.
+func newTailReaders(addr, topic string, partitions, n int) (*tailGroup, error) {
+	g := &tailGroup{progress: make(chan struct{}, 1)}
+	for first := range min(n, partitions) {
+		own := map[int32]kgo.Offset{}
+		for p := first; p < partitions; p += n {
+			own[int32(p)] = kgo.NewOffset().AtStart()
+		}
+		member, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: own}))
+		if err != nil {
+			g.close()
+			return nil, err
+		}
+		g.members = append(g.members, member)
+		g.polling.Go(func() { g.poll(member) })
+	}
+	return g, nil
+}
+
 func (g *tailGroup) poll(member *kgo.Client) {
 	for {
 		fetches := member.PollFetches(context.Background())

@@ -179,6 +179,14 @@ func (st *stream) read() error {
 	return produced(frame)
 }
 
+// exchange sends the next request, and waits for its response.
+func (st *stream) exchange() error {
+	if err := st.write(); err != nil {
+		return err
+	}
+	return st.read()
+}
+
 // readFrame reads a request or a response without its size.
 func readFrame(r io.Reader) ([]byte, error) {
 	var size [4]byte

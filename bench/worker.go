@@ -22,9 +22,9 @@ type workplace struct {
 
 // outcome is a worker's response for one scenario.
 type outcome struct {
-	Aims       []string
-	Body, Plot string
-	Error      string
+	Aims, KafkaFaster, Warnings []string
+	Body, Plot, PlotTitle       string
+	Error                       string
 }
 
 // work runs the scenarios whose numbers arrive on standard input, one on each line, and writes an
@@ -57,7 +57,8 @@ func (b *bench) work(place string) error {
 		if err := b.runScenario(scenarios[at]); err != nil {
 			o.Error = err.Error()
 		}
-		o.Aims, o.Body, o.Plot = b.report.aims, b.report.body.String(), b.report.plot
+		o.Aims, o.KafkaFaster, o.Warnings = b.report.aims, b.report.kafkaFaster, b.report.warnings
+		o.Body, o.Plot, o.PlotTitle = b.report.body.String(), b.report.plot, b.report.plotTitle
 		if err := json.NewEncoder(os.Stdout).Encode(o); err != nil {
 			return err
 		}

@@ -1,13 +1,13 @@
 // Command disk mounts ext4 on a modelled disk: a loop device whose image is in memory, and whose writes take a set time.
-// It prints a line when the file system is ready, and removes all that it has set up when its standard input ends.
-// So nothing is left behind, however the benchmark ends.
+// It prints a line when the file system is ready, and then the number of writes so far for each line of its standard input.
+// It removes all that it has set up when that input ends. So nothing is left behind, however the benchmark ends.
 package main
 
 import (
+	"bufio"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -47,7 +47,8 @@ func run() error {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		return err
 	}
-	server, err := newModel(image, *latency, *iops).serve(file)
+	m := newModel(image, *latency, *iops)
+	server, err := m.serve(file)
 	if err != nil {
 		return fmt.Errorf("mount FUSE on %s: %w", file, err)
 	}
@@ -59,7 +60,11 @@ func run() error {
 	}
 	if err == nil {
 		fmt.Println("ready")
-		_, err = io.Copy(io.Discard, os.Stdin)
+		lines := bufio.NewScanner(os.Stdin)
+		for lines.Scan() {
+			fmt.Println(m.written.Load())
+		}
+		err = lines.Err()
 	}
 	return errors.Join(err, unmount(*dir))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -24,10 +25,12 @@ type model struct {
 	image   []byte
 	latency time.Duration
 	writes  *rate.Limiter
+	// written counts the writes.
+	written atomic.Int64
 }
 
 func newModel(image []byte, latency time.Duration, iops int) *model {
-	return &model{fuse.NewDefaultRawFileSystem(), image, latency, rate.NewLimiter(rate.Limit(iops), burst)}
+	return &model{RawFileSystem: fuse.NewDefaultRawFileSystem(), image: image, latency: latency, writes: rate.NewLimiter(rate.Limit(iops), burst)}
 }
 
 // serve mounts the model on an existing file.
@@ -61,6 +64,7 @@ func (m *model) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32,
 	done := m.completion(time.Now())
 	n := copy(m.part(in.Offset, in.Size), data)
 	sleepUntil(done)
+	m.written.Add(1)
 	return uint32(n), fuse.OK
 }
 

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSelectScenarios(t *testing.T) {
+	for _, c := range []struct {
+		only           string
+		caching        bool
+		title, numbers string
+	}{
+		{"", false, mainReport, "1 12 41.2 41.3 41.4 41.5 41.1 17 15"},
+		{"1", false, mainReport, "1"},
+		{"1", true, cachingReport, "1"},
+		{"1,7", false, cachingReport, "1 7"},
+		{"29.1", false, zonesReport, "29.1"},
+		{"41,7", false, "", ""},
+		{"41", true, "", ""},
+		{"99", false, "", ""},
+	} {
+		list, title, err := selectScenarios(c.only, c.caching)
+		var numbers []string
+		for _, sc := range list {
+			numbers = append(numbers, sc.number)
+		}
+		if title != c.title || strings.Join(numbers, " ") != c.numbers || (err != nil) != (c.title == "") {
+			t.Errorf("-only %q -caching=%t: %q with %v, %v", c.only, c.caching, title, numbers, err)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func (m *Manager) Close(ctx context.Context) error {
 		if d.err() != nil {
 			err = errors.Join(err, d.err())
 		} else if !unfinished {
-			err = errors.Join(err, m.markClean(d, marker))
+			err = errors.Join(err, m.markClean(ctx, d, marker))
 		}
 	}
 	for _, l := range logs {
@@ -95,9 +95,8 @@ func closeLogs(ctx context.Context, logs []*Log) error {
 	return errors.Join(errs...)
 }
 
-func (m *Manager) markClean(d *logDir, marker cleanShutdown) error {
-	d.journal.close()
-	if err := d.journal.remove(); err != nil {
+func (m *Manager) markClean(ctx context.Context, d *logDir, marker cleanShutdown) error {
+	if err := d.journal.retire(ctx); err != nil {
 		return err
 	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {

@@ -52,6 +52,8 @@ type logDir struct {
 	startNotes startNotes
 	journal    *journal
 	syncer     *syncer
+	// writingBack has a token while a piece of a segment is written back (writeback.go).
+	writingBack chan struct{}
 
 	ckptMu sync.Mutex
 	// Offsets in the checkpoint files as written last. Guarded by ckptMu.

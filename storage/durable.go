@@ -2,14 +2,7 @@ package storage
 
 // Records become durable in two ways. A flush (flush.go) syncs all files of a log, and moves its recovery point. A sync only makes the
 // records survive a power cut, in the directory's journal or in their segment, and leaves the indexes and the leader epochs to recovery.
-// Producers wait for syncs. This file is a log's part in them, and syncer.go runs them.
-
-// position is the end of a batch.
-type position struct {
-	seg  *segment
-	size int64 // of seg
-	end  int64 // the offset after the batch
-}
+// Producers wait for syncs. This file is a log's part in them, tail_unsynced.go says what they have to write, and syncer.go runs them.
 
 // Durable is the offset below which the records survive a power cut. It is never below RecoveryPoint.
 func (l *Log) Durable() int64 {
@@ -70,77 +63,13 @@ func (w *SyncWait) Wait() error {
 	return <-w.result
 }
 
-// unsyncedTail is the part of a log that a sync has to make durable.
-type unsyncedTail struct {
-	from, to position
-	// truncations is Log.syncedTruncations.
-	truncations int64
-}
-
-func (l *Log) unsyncedTail() unsyncedTail {
-	l.tailMu.RLock()
-	defer l.tailMu.RUnlock()
-	return unsyncedTail{l.synced, position{l.tail.seg, l.tail.size, l.tail.end}, l.syncedTruncations}
-}
-
-// needsFlush says that the tail's bytes are not enough: a name, the topic id or an earlier segment may not be durable yet.
-func (t unsyncedTail) needsFlush() bool { return t.from.seg != t.to.seg }
-
-// bytes leaves out earlier segments.
-func (t unsyncedTail) bytes() int64 {
-	if t.needsFlush() {
-		return t.to.size
-	}
-	return t.to.size - t.from.size
-}
-
-// noteSynced records that a tail is durable.
-func (l *Log) noteSynced(t unsyncedTail) {
-	l.tailMu.Lock()
-	defer l.tailMu.Unlock()
-	if t.truncations == l.syncedTruncations && t.to.end > l.synced.end {
-		l.synced = t.to
-	}
-}
-
-// noteFlushed records that the log is durable up to a position, with its names and its topic id. Under housekeepingMu.
-func (l *Log) noteFlushed(to position) {
-	l.tailMu.Lock()
-	defer l.tailMu.Unlock()
-	if to.end >= l.synced.end {
-		l.synced = to
-	}
-}
-
-// unsyncFrom comes before a truncation. The next sync is then a flush, which waits for housekeepingMu, so the journal gets none of the
-// removed records after its entry about the truncation. Under housekeepingMu.
-func (l *Log) unsyncFrom(offset int64) error {
-	l.tailMu.Lock()
-	l.synced = position{end: min(l.synced.end, offset)}
-	l.syncedTruncations++
-	l.tailMu.Unlock()
-	return l.dir.syncer.truncate(l.noteKey(), offset)
-}
-
-// useFile calls use with the open file of a tail. A truncation does not take that call for a reader, which would make it copy the segment.
-func (t unsyncedTail) useFile(use func(*handle) error) error {
-	h, err := t.to.seg.acquire()
-	if err != nil {
-		return err
-	}
-	h.limitToSlice(0)
-	defer t.to.seg.touch() // the segment may have been sealed and closed meanwhile
-	defer h.releaseSlice(0)
-	return use(h)
-}
-
 // syncInSegment makes a tail durable without the journal. Usually that is one fsync, and waits for no housekeeping.
 func (l *Log) syncInSegment(t unsyncedTail) error {
 	if t.needsFlush() || l.removed.Load() { // the flush then fails
 		return l.flushInService()
 	}
 	var syncErr error
-	if t.useFile(func(h *handle) error { syncErr = h.sync(); return nil }) != nil {
+	if t.to.seg.use(func(h *handle) error { syncErr = h.sync(); return nil }) != nil {
 		return l.flushInService() // the segment is gone, or cannot be opened
 	}
 	if syncErr != nil {
@@ -149,8 +78,31 @@ func (l *Log) syncInSegment(t unsyncedTail) error {
 	if err := l.dir.err(); err != nil {
 		return err
 	}
-	l.noteSynced(t)
+	l.noteSyncedInSegment(t)
 	return nil
+}
+
+// syncNewLog makes only the topic id and the names of a new log durable, which is all that a replay needs to find the log. So its first
+// records can go to the journal. If it returns false, the log needs a flush.
+func (l *Log) syncNewLog() bool {
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
+	l.mu.Lock()
+	begin, err := l.positionInActive(0), l.usable()
+	l.mu.Unlock()
+	isNew := begin.seg != nil && begin.size == 0 && l.Durable() == 0 && l.unsyncedTail().truncations == 0
+	if err != nil || !isNew || l.removed.Load() {
+		return false
+	}
+	if err = l.syncNewID(); err == nil {
+		err = l.syncDirs()
+	}
+	if err != nil {
+		_ = l.dir.failOpen(err)
+		return false
+	}
+	l.noteFlushed(begin)
+	return true
 }
 
 // syncNames flushes all but the active segment of a log that was never flushed, which is usually a follower's. If the replica becomes the
@@ -160,4 +112,17 @@ func (l *Log) syncNames() {
 	if l.parentUnsynced && !l.cfg.Load().WriteCaching && l.LogEndOffset() > 0 && l.inService() == nil {
 		_ = l.flush(false) // an error has taken the directory offline, or the next round tries again
 	}
+}
+
+// catchUpRecoveryPoint writes the leader epochs, which is all that the records that were synced in their segment lack of a flush.
+// Under housekeepingMu.
+func (l *Log) catchUpRecoveryPoint() error {
+	synced := l.unsyncedTail().inSegments
+	if err := l.writeEpochs(); err != nil {
+		return err
+	}
+	if synced.seg != nil && synced.end > l.recoveryPoint.Load() && l.dir.err() == nil {
+		l.recoveryPoint.Store(synced.end)
+	}
+	return nil
 }

@@ -25,6 +25,10 @@ func CheckFormats(files vfs.FS, dirs ...string) error {
 		if _, _, err := readProperties(files, dir); isLaterFormat(err) {
 			return err
 		}
+		journal, _ := findJournalFiles(files, dir)
+		if err := checkJournalFormat(journal); err != nil {
+			return err
+		}
 	}
 	return nil
 }

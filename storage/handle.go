@@ -38,11 +38,18 @@ func (h *handle) release() {
 
 // sync fails for good once it has failed. Linux reports a failed write-back to one fsync of a descriptor, and another fsync that ran at
 // the same time would succeed.
-func (h *handle) sync() error {
+func (h *handle) sync() error { return h.unlessFailed(vfs.File.Sync) }
+
+// writeBack is vfs.WriteBack, whose error is that of a sync.
+func (h *handle) writeBack(off, n int64) error {
+	return h.unlessFailed(func(f vfs.File) error { return vfs.WriteBack(f, off, n) })
+}
+
+func (h *handle) unlessFailed(write func(vfs.File) error) error {
 	h.syncing.Lock()
 	defer h.syncing.Unlock()
 	if h.syncErr == nil {
-		h.syncErr = h.file.Sync()
+		h.syncErr = write(h.file)
 	}
 	return h.syncErr
 }

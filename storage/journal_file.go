@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"errors"
 	"path"
+	"sync"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -13,27 +15,57 @@ const (
 )
 
 // JournalFiles are the names of the journal's files in a log directory.
-var JournalFiles = [2]string{"gregor.journal.0", "gregor.journal.1"}
+var JournalFiles = [2]string{"gregor.journal.a", "gregor.journal.b"}
 
 func journalPaths(dir string) [2]string {
 	return [2]string{path.Join(dir, JournalFiles[0]), path.Join(dir, JournalFiles[1])}
 }
 
-// journalFile is one of the two files of a journal. It is filled with zeros ahead of the rounds, and used again and again: the fsync of
-// blocks that exist already is one disk write, whereas a file that grows, or is only preallocated, also needs the file system's journal.
+var journalZeros = sync.OnceValue(func() []byte { return vfs.Pages(writeBackPiece)[:writeBackPiece] })
+
+// journalFile is one of the two files of a journal. It is filled with zeros ahead of the rounds, and used again and again: a durable write
+// to blocks that exist already is one disk write, whereas a file that grows, or is only preallocated, also needs the file system's journal.
 type journalFile struct {
 	name   string
-	file   vfs.File // nil until the first round
+	file   vfs.File // nil until it is written
 	header journalHeader
 	// end is where the next round begins, or 0 if the file is not in use. Only zeros lie between used and size.
 	end, used, size int64
+	// reusable says that the start has found the file with whole pages, and that no copy of the directory shares it through a link.
+	reusable bool
 
 	logs      map[noteKey]journaledLog
 	releasing bool
 }
 
-func (f *journalFile) create(files vfs.FS) error {
-	file, err := files.Create(f.name)
+// find notes the file that an earlier process has left.
+func (f *journalFile) find(files vfs.FS, erased bool) error {
+	info, err := files.Stat(f.name)
+	if errors.Is(err, errNotExist) {
+		return nil
+	}
+	if f.size = info.Size; !erased {
+		f.used = f.size
+	}
+	f.reusable = info.Links <= 1 && !info.Link && f.size%journalPage == 0
+	return err
+}
+
+// invalidateFound is invalidate for a file that has been replayed.
+func (f *journalFile) invalidateFound(files vfs.FS) error {
+	if f.reusable {
+		if err := f.invalidate(files); !lacksSpace(err) {
+			return err
+		}
+	}
+	return f.remove(files)
+}
+
+func (f *journalFile) open(files vfs.FS) error {
+	if f.file != nil {
+		return nil
+	}
+	file, err := files.OpenOrCreate(f.name)
 	if err != nil {
 		return err
 	}
@@ -45,58 +77,66 @@ func (f *journalFile) create(files vfs.FS) error {
 	return nil
 }
 
-// append writes whole pages durably.
-func (f *journalFile) append(pages []byte) error {
-	end := f.end + int64(len(pages))
-	if end > f.size {
-		size := min(end+min(max(f.size, leastJournalGrowth), mostJournalGrowth), mostJournalFileBytes)
-		if err := f.writeZeros(f.size, size); err != nil {
-			return err
-		}
-		f.size = size
+// zerosAhead returns how many zeros have to follow the next round, so that the file grows by a whole step, but not beyond a limit. A long
+// round is a step by itself. So a disk that is short of bandwidth, where rounds become long, gets no zeros.
+func (f *journalFile) zerosAhead(round int, limit int64) int {
+	end := f.end + int64(round)
+	if end <= f.size {
+		return 0
 	}
-	f.used = max(f.used, end)
-	if err := writeFull(f.file, pages, f.end); err != nil {
+	return int(max(min(f.size+min(max(f.size, leastJournalGrowth), mostJournalGrowth), limit)-end, 0))
+}
+
+// append durably writes a round of some size, and the zeros that follow it.
+func (f *journalFile) append(pages []byte, round int) error {
+	end := f.end + int64(round)
+	f.used = max(f.used, end) // a write that fails may leave a part
+	if err := vfs.WriteDurably(f.file, pages, f.end); err != nil {
 		return err
 	}
-	if err := f.file.Sync(); err != nil {
-		return err
-	}
-	f.end = end
+	f.end, f.size = end, max(f.size, f.end+int64(len(pages)))
 	return nil
 }
 
-// writeZeros writes page by page. A larger write gets a larger unit of the page cache, and each round would write back all of that unit.
-func (f *journalFile) writeZeros(from, to int64) error {
-	for pos := from; pos < to; pos += journalPage {
-		if err := writeFull(f.file, zeroPage[:], pos); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// invalidate takes the file out of use, and erases it from a position on. The first page goes first and by itself, because a replay of
-// only some rounds could miss a truncation.
-func (f *journalFile) invalidate(eraseFrom int64) error {
-	if err := f.erase(0, min(journalPage, f.used)); err != nil {
-		return err
-	}
-	if err := f.erase(max(eraseFrom, journalPage), f.used); err != nil {
-		return err
-	}
-	f.used = min(f.used, eraseFrom)
-	return nil
-}
-
-func (f *journalFile) erase(from, to int64) error {
-	if from >= to {
+// invalidate takes the file out of use. The first page is erased first and by itself, because a replay of only some rounds could miss a
+// truncation.
+func (f *journalFile) invalidate(files vfs.FS) error {
+	if f.used == 0 {
 		return nil
 	}
-	if err := f.writeZeros(from, to); err != nil {
+	return f.writeZeros(files, 0, journalPage)
+}
+
+// erase overwrites an invalidated file with zeros, from its end down to a position, until stop returns true. Its pieces are as small as those
+// of writeback.go, for the same reason.
+func (f *journalFile) erase(files vfs.FS, downTo int64, stop func() bool) error {
+	for f.used > downTo && !stop() {
+		from := max(f.used-writeBackPiece, downTo)
+		if err := f.writeZeros(files, from, f.used); err != nil {
+			return err
+		}
+		f.used = from
+	}
+	return nil
+}
+
+func (f *journalFile) writeZeros(files vfs.FS, from, to int64) error {
+	if err := f.open(files); err != nil {
 		return err
 	}
-	return f.file.Sync()
+	return vfs.WriteDurably(f.file, journalZeros()[:to-from], from)
+}
+
+// remove needs no space, which an overwrite does on file systems that copy on write.
+func (f *journalFile) remove(files vfs.FS) error {
+	f.close()
+	if _, err := files.Stat(f.name); !errors.Is(err, errNotExist) || errors.Is(err, vfs.ErrBrokenLink) || f.size+f.used > 0 {
+		if err := removeDurably(files, f.name); err != nil {
+			return err
+		}
+	}
+	f.used, f.size = 0, 0
+	return nil
 }
 
 func (f *journalFile) close() {

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"io"
+	"iter"
+	"slices"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A file of the journal has pages of 4 KiB. All numbers are big-endian.
 //
 //	first page   "gregor journal 1", the generation (uint64), the salt (uint64), a CRC-32C of these, and zeros.
-//	             Only zeros if the file is not in use.
+//	             Only zeros if the file is not in use. A later format has another last character, and the same place for the CRC.
 //	a round      a CRC-32C of the rest, the round's length (uint32), the salt, and entries. Zeros fill its last page, so that a torn
 //	             write cannot damage an earlier round.
 //	an entry     a topic id, a partition (int32), an offset (int64), a length (uint32), and that many bytes: the batches that followed
@@ -23,10 +27,12 @@ import (
 
 const (
 	journalMagic       = "gregor journal 1"
-	journalPage        = 4096
+	journalPage        = vfs.Page
 	journalFileHeader  = len(journalMagic) + 8 + 8 + 4
 	journalRoundHeader = 4 + 4 + 8
 	journalEntryHeader = 16 + 4 + 8 + 4
+	// longestRound bounds the memory of a replay, and its search for the rounds that follow a damaged one.
+	longestRound = 4 * fullRoundBytes
 )
 
 var zeroPage [journalPage]byte
@@ -57,74 +63,92 @@ func sealRound(round []byte, salt uint64) {
 	binary.BigEndian.PutUint32(round, crc32.Checksum(round[4:], castagnoli))
 }
 
-// parsedJournalFile has the intact rounds of a file, without their headers.
-type parsedJournalFile struct {
-	journalHeader
-	rounds [][]byte
-	// damaged says that rounds are missing although they were durable. A torn last round was never acknowledged, and is no damage.
-	damaged bool
-}
+// headerState is what the beginning of a file says about it.
+type headerState int
 
-func parseJournalFile(data []byte) (f parsedJournalFile) {
+const (
+	headerUnused headerState = iota
+	headerIntact
+	headerDamaged
+	headerOfLaterFormat
+)
+
+func parseJournalHeader(data []byte) (journalHeader, headerState) {
+	const version, checksum = len(journalMagic) - 1, journalFileHeader - 4
 	if len(data) < journalFileHeader || bytes.Equal(data[:journalFileHeader], zeroPage[:journalFileHeader]) {
-		return f
+		return journalHeader{}, headerUnused
+	}
+	intact := string(data[:version]) == journalMagic[:version] && binary.BigEndian.Uint32(data[checksum:]) == crc32.Checksum(data[:checksum], castagnoli)
+	switch {
+	case !intact || data[version] < journalMagic[version]:
+		return journalHeader{}, headerDamaged
+	case data[version] > journalMagic[version]:
+		return journalHeader{}, headerOfLaterFormat
 	}
 	numbers := data[len(journalMagic):]
-	h := journalHeader{binary.BigEndian.Uint64(numbers), binary.BigEndian.Uint64(numbers[8:])}
-	if !bytes.HasPrefix(data, h.appendPage(nil)[:journalFileHeader]) {
-		return parsedJournalFile{damaged: true}
-	}
-	f.journalHeader = h
-	skipped := false
-	for pos := journalPage; pos+journalRoundHeader <= len(data); {
-		size := intactRoundSize(data[pos:], h.salt)
-		if size == 0 {
-			skipped, pos = true, pos+journalPage
+	return journalHeader{binary.BigEndian.Uint64(numbers), binary.BigEndian.Uint64(numbers[8:])}, headerIntact
+}
+
+// readRounds calls use with the entries of each intact round of a file, which are valid only during that call. damaged says that rounds are
+// missing although they were durable. A torn last round was never acknowledged, and is no damage.
+func readRounds(file io.ReaderAt, fileSize int64, salt uint64, use func(entries []byte) error) (damaged bool, err error) {
+	round := make([]byte, journalRoundHeader)
+	for pos, next := int64(journalPage), int64(journalPage); pos+journalRoundHeader <= fileSize && pos <= next+longestRound; {
+		if err := readFull(file, round[:journalRoundHeader], pos); err != nil {
+			return false, err
+		}
+		size := int64(binary.BigEndian.Uint32(round[4:]))
+		intact := binary.BigEndian.Uint64(round[8:]) == salt && size >= journalRoundHeader && size <= min(fileSize-pos, longestRound)
+		if intact {
+			round = slices.Grow(round[:0], int(size))[:size]
+			if err := readFull(file, round, pos); err != nil {
+				return false, err
+			}
+			intact = binary.BigEndian.Uint32(round) == crc32.Checksum(round[4:], castagnoli)
+		}
+		if !intact {
+			pos += journalPage
 			continue
 		}
-		f.rounds, f.damaged = append(f.rounds, data[pos+journalRoundHeader:pos+size]), skipped
+		if err := use(round[journalRoundHeader:]); err != nil {
+			return false, err
+		}
+		damaged = damaged || pos > next
 		pos += size + -size&(journalPage-1)
+		next = pos
 	}
-	return f
+	return damaged, nil
 }
 
-// intactRoundSize is 0 unless data begins with a round that has this salt.
-func intactRoundSize(data []byte, salt uint64) int {
-	size := int64(binary.BigEndian.Uint32(data[4:]))
-	if binary.BigEndian.Uint64(data[8:]) != salt || size < journalRoundHeader || size > int64(len(data)) ||
-		binary.BigEndian.Uint32(data) != crc32.Checksum(data[4:size], castagnoli) {
-		return 0
-	}
-	return int(size)
+// journalEntry has the batches that followed when a log ended at an offset.
+type journalEntry struct {
+	key     noteKey
+	offset  int64
+	records []byte
 }
 
-// journaledBatch continues a log that ends at the offset after. It begins later only if the log is a copy of a compacted one.
-type journaledBatch struct {
-	after int64
-	protocol.Batch
-}
-
-// journaledBatches are the batches of each log, by ascending offset.
-type journaledBatches map[noteKey][]journaledBatch
-
-// addRound takes the entries of the next round. The batches point into it.
-func (all journaledBatches) addRound(entries []byte) {
-	for len(entries) >= journalEntryHeader {
-		key := noteKey{TopicID(entries[:16]), int32(binary.BigEndian.Uint32(entries[16:]))}
-		offset, size := int64(binary.BigEndian.Uint64(entries[20:])), int64(binary.BigEndian.Uint32(entries[28:]))
-		if entries = entries[journalEntryHeader:]; size > int64(len(entries)) {
-			return
-		}
-		batches := all[key]
-		for len(batches) > 0 && batches[len(batches)-1].LastOffset() >= offset {
-			batches = batches[:len(batches)-1]
-		}
-		for b := range protocol.Batches(entries[:size]) {
-			if b.BaseOffset() < offset || b.LastOffset() < b.BaseOffset() || !b.ValidCRC() {
-				break
+func journalEntries(round []byte) iter.Seq[journalEntry] {
+	return func(yield func(journalEntry) bool) {
+		for len(round) >= journalEntryHeader {
+			key := noteKey{TopicID(round[:16]), int32(binary.BigEndian.Uint32(round[16:]))}
+			offset, size := int64(binary.BigEndian.Uint64(round[20:])), int64(binary.BigEndian.Uint32(round[28:]))
+			if round = round[journalEntryHeader:]; size > int64(len(round)) || !yield(journalEntry{key, offset, round[:size]}) {
+				return
 			}
-			batches, offset = append(batches, journaledBatch{offset, b}), b.LastOffset()+1
+			round = round[size:]
 		}
-		all[key], entries = batches, entries[size:]
+	}
+}
+
+// batches yields each batch with the log end that it continues. A batch begins later only if the log is a copy of a compacted one.
+func (e journalEntry) batches() iter.Seq2[int64, protocol.Batch] {
+	return func(yield func(int64, protocol.Batch) bool) {
+		after := e.offset
+		for b := range protocol.Batches(e.records) {
+			if b.BaseOffset() < after || b.LastOffset() < b.BaseOffset() || !b.ValidCRC() || !yield(after, b) {
+				return
+			}
+			after = b.LastOffset() + 1
+		}
 	}
 }

@@ -2,99 +2,144 @@ package storage
 
 import (
 	"errors"
+	"fmt"
+	"path"
 	"slices"
 
-	"github.com/rs/zerolog"
-
-	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
-// journalMark is an entry that the checkpoint of the recovery points has while the directory has a journal. No topic can have this name.
-// Apache Kafka and releases without a journal drop the entry when they write that checkpoint, at the latest with a truncation.
-// They may have given the journal's offsets to other records, so a journal is not replayed beside a checkpoint without the mark.
-var journalMark = TopicPartition{Topic: "gregor:journal"}
-
-// findMark is called with the checkpoint that the start has found. If that is missing or damaged, the journal counts: an operator removes
-// the checkpoint to have all records checked, and other programs do not.
-func (j *journal) findMark(recoveryPoints map[TopicPartition]int64) {
-	_, marked := recoveryPoints[journalMark]
-	j.outdated = j.dir.clean || len(recoveryPoints) > 0 && !marked
-	j.marked.Store(!j.outdated)
-}
-
-// read returns the batches that a crash has left in the journal. It also makes the newer file the current one, for remove.
-func (j *journal) read(log zerolog.Logger) (journaledBatches, error) {
-	var files [2]parsedJournalFile
-	for i := range files {
-		data, err := readFile(j.dir.fs, j.files[i].name, mostJournalFileBytes)
-		if err != nil && !errors.Is(err, errNotExist) && !isCorrupt(err) {
-			return nil, err
-		}
-		if files[i] = parseJournalFile(data); files[i].damaged || isCorrupt(err) {
-			log.Error().Str("file", j.files[i].name).
-				Msg("the journal is damaged, so the newest records of some logs may be missing here; replicas copy them from their leaders")
+// replay finishes the load of the logs for which the journal has more records, and takes the journal out of use.
+func (j *journal) replay(s *journalSurvey, loaded []*Log) error {
+	short := map[noteKey][]*Log{} // an operator may have copied a log to another name
+	for _, l := range loaded {
+		if l.awaitsReplay != nil {
+			short[l.noteKey()] = append(short[l.noteKey()], l)
 		}
 	}
-	if files[0].generation < files[1].generation {
-		j.current, j.other = j.other, j.current
-	} else {
-		slices.Reverse(files[:])
+	if len(short) > 0 {
+		if err := s.appendTo(short); err != nil {
+			return err
+		}
 	}
-	rounds := slices.Concat(files[0].rounds, files[1].rounds)
-	if len(rounds) > 0 && j.outdated {
-		log.Warn().Str("dir", j.dir.path).Msg("another program or release has used the log directory since its journal was written; ignoring the journal")
-		return nil, nil //nolint:nilnil // no batches
+	// After a crash of the process alone nothing was appended, but the records may still be only in the page cache.
+	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return s.endOf(l) == 0 || l.active == nil })
+	err := parallel(flushesAtOnce, logs, func(l *Log) error {
+		if err := l.endReplay(); err != nil {
+			return fmt.Errorf("load %s: %w", l.tp, err)
+		}
+		return l.Flush()
+	})
+	if err != nil {
+		return err
 	}
-	batches := journaledBatches{}
-	for _, round := range rounds {
-		batches.addRound(round)
-	}
-	return batches, nil
+	return j.takeOver(s)
 }
 
-// replayJournal appends the batches that continue the recovered log. So the journal need not know of rolls, compaction and retention.
-func (l *Log) replayJournal(batches []journaledBatch) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	end, opts := l.tail.end, AppendOptions{Origin: Replication, Now: l.now()}
-	for _, b := range batches {
+// appendTo reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
+// retention.
+func (s *journalSurvey) appendTo(logs map[noteKey][]*Log) error {
+	return s.eachEntry(func(n int, e journalEntry) error {
+		for _, l := range logs[e.key] {
+			if err := l.replayEntry(e, s.logs[e.key].truncationAfter(n)); err != nil {
+				return fmt.Errorf("replay the journal into %s: %w", l.tp, err)
+			}
+		}
+		return nil
+	})
+}
+
+func (l *Log) replayEntry(e journalEntry, truncatedTo int64) error {
+	for after, b := range e.batches() {
 		// An older epoch shows a batch whose truncation was in a damaged part of the journal.
-		if b.after != l.tail.end || b.LeaderEpoch() >= 0 && b.LeaderEpoch() < l.EpochAt(l.tail.end-1) {
+		if after != l.LogEndOffset() || b.LastOffset() >= truncatedTo || b.LeaderEpoch() >= 0 && b.LeaderEpoch() < l.EpochAt(after-1) {
 			continue
 		}
-		if err := l.prepareActive(); err != nil {
+		if err := l.replayBatch(b); err != nil {
 			return err
 		}
-		if err := l.write(b.Batch); err != nil {
-			return err
-		}
-		l.takeIn(b.Batch, l.cfg.Load(), &opts)
-	}
-	if l.tail.end > end {
-		l.closeActive()
-		l.log.Info().Stringer("log", l.tp).Int64("from", end).Int64("log_end", l.tail.end).Msg("recovered records from the journal")
 	}
 	return nil
 }
 
-// endReplay flushes the logs that have batches in the journal, and removes it. After a crash of the process alone nothing was replayed,
-// but the records may still be only in the page cache.
-func (j *journal) endReplay(batches journaledBatches, loaded []*Log) error {
-	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return len(batches[l.noteKey()]) == 0 || l.active == nil })
-	if err := parallel(flushesAtOnce, logs, (*Log).Flush); err != nil {
+func (l *Log) replayBatch(b protocol.Batch) error {
+	if err := l.rollForReplay(b); err != nil {
 		return err
 	}
-	return j.remove()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.prepareActive(); err != nil {
+		return err
+	}
+	if err := l.write(b); err != nil {
+		return err
+	}
+	l.takeIn(b, l.cfg.Load(), &AppendOptions{Origin: Replication, Now: l.now()})
+	l.awaitsReplay.replayed++
+	return nil
 }
 
-// HasJournal reports whether a log directory has a file of the journal. Unless a broker is running there, a crash has left the file.
-func HasJournal(files vfs.FS, dir string) (bool, error) {
-	for _, name := range journalPaths(dir) {
-		if _, err := files.Stat(name); !errors.Is(err, errNotExist) {
-			return err == nil, err
+// rollForReplay goes by the broker's settings, because those of the topic are not known yet.
+func (l *Log) rollForReplay(b protocol.Batch) error {
+	l.housekeepingMu.Lock()
+	defer l.housekeepingMu.Unlock()
+	l.mu.Lock()
+	err := l.prepareActive()
+	due := err == nil && l.mustRoll(b, l.cfg.Load(), l.now())
+	l.mu.Unlock()
+	if !due {
+		return err
+	}
+	if _, err := l.forceRoll(l.LogEndOffset(), l.now()); err != nil {
+		return err
+	}
+	return l.flush(false)
+}
+
+// endReplay finishes a load that has waited for the journal.
+func (l *Log) endReplay() error {
+	st := l.awaitsReplay
+	if st == nil {
+		return nil
+	}
+	l.awaitsReplay = nil
+	if st.replayed > 0 {
+		l.log.Info().Stringer("log", l.tp).Int("batches", st.replayed).Int64("log_end", l.tail.end).Msg("recovered records from the journal")
+		l.closeActive()
+		if err := l.closeLoadedFiles(); err != nil {
+			return err
 		}
 	}
-	return false, nil
+	return l.finishLoad(*st)
+}
+
+// takeOver prepares the files that the start has found for new rounds. The periodic task erases their records.
+func (j *journal) takeOver(s *journalSurvey) error {
+	erased := j.dir.clean && len(s.found) == 0 && !keepsPreviousReleaseOut(j.dir.fs, j.dir.path)
+	for i := range j.files {
+		if err := j.files[i].find(j.dir.fs, erased); err != nil {
+			return err
+		}
+	}
+	// The older file goes first, because the newer one may have a truncation of its records.
+	for _, found := range s.found {
+		f := &journalFile{name: found.name}
+		if i := slices.Index(JournalFiles[:], path.Base(found.name)); i >= 0 {
+			f = &j.files[i]
+		}
+		if err := f.invalidateFound(j.dir.fs); err != nil {
+			return fmt.Errorf("take the journal out of use: %w", err)
+		}
+	}
+	for i := range j.files {
+		if f := &j.files[i]; f.size > 0 && !f.reusable {
+			if err := f.remove(j.dir.fs); err != nil {
+				return fmt.Errorf("remove the journal: %w", err)
+			}
+		}
+	}
+	j.marked.Store(false)
+	return nil
 }
 
 // ReplayJournals moves the records of the journals into their logs, and removes the journals. It leaves the directories as a start does
@@ -106,8 +151,11 @@ func ReplayJournals(opts Options) error {
 		return err
 	}
 	defer m.unlock()
-	err = m.CheckpointLogStarts() // after a reboot, a release without a journal reads the purges only there
+	err = m.CheckpointLogStarts() // after a reboot, Apache Kafka and its tools read the purges only there
 	for _, d := range m.dirs {
+		if d.err() == nil {
+			err = errors.Join(err, d.journal.remove())
+		}
 		err = errors.Join(err, d.err())
 	}
 	for _, l := range m.all() {

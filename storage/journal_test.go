@@ -32,11 +32,14 @@ type journalRig struct {
 	values  int
 }
 
+// longestJournaledTail is lower than the default, so that the logs stay small.
+const longestJournaledTail = 64 << 10
+
 func journalPartition(i int) TopicPartition { return TopicPartition{Topic: "t", Partition: int32(i)} }
 
 func openJournaled(fs vfs.FS, fileBytes int64, dirs ...string) (*Manager, error) {
 	limits := defaultThresholds()
-	limits.journalFileBytes = fileBytes
+	limits.journalFileBytes, limits.journaledTail = fileBytes, longestJournaledTail
 	return Open(Options{FS: fs, Dirs: append([]string{"data"}, dirs...), NodeID: 1, thresholds: limits})
 }
 
@@ -70,6 +73,16 @@ func (r *journalRig) append(i, padding int) {
 	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: []byte(value)}})
 	_, err := r.logs[i].AppendAsLeader(batch, AppendOptions{LeaderEpoch: r.epoch, Version: 9})
 	must(r.t, err)
+}
+
+// roll appends a record that begins a new segment. The old segment is flushed only by AwaitIdle.
+func (r *journalRig) roll(i int) {
+	cfg := r.logs[i].Config()
+	tiny := cfg
+	tiny.SegmentBytes = 150
+	r.logs[i].SetConfig(tiny)
+	r.append(i, 0)
+	r.logs[i].SetConfig(cfg)
 }
 
 // trySync syncs some logs in one round.
@@ -183,7 +196,7 @@ func (r *journalRig) failJournal(kind vfs.OpKind, fault vfs.Fault) {
 
 func journalBytes(disk vfs.FS) (all []byte) {
 	for _, name := range journalPaths("data") {
-		data, _ := readFile(disk, name, mostJournalFileBytes) // a missing file has no bytes
+		data, _ := readFile(disk, name, 256<<20) // a missing file has no bytes
 		all = append(all, data...)
 	}
 	return all
@@ -225,7 +238,11 @@ func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
 				r.m.dirs[0].journal.erase()
 			case kind == 4:
 				r.append(i, longestJournaledTail)
-			case kind < 8:
+			case kind == 5:
+				r.roll(i)
+			case kind == 6:
+				r.m.AwaitIdle()
+			case kind < 9:
 				r.append(i, rng.IntN(2*journalPage))
 			default:
 				r.appendAndSync(rng.Perm(3)[i:]...)
@@ -258,7 +275,7 @@ func cutDuringStart(disk *vfs.Mem, operation int) *vfs.Mem {
 func TestShortTailsShareOneFsync(t *testing.T) {
 	r := newJournalRig(t, 3, 1<<20)
 	r.appendAndSync(0)
-	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(0, 1, 2) })); got != "map[gregor.journal.0:1]" {
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(0, 1, 2) })); got != "map[gregor.journal.a:1]" {
 		t.Errorf("three short tails: %s", got)
 	}
 	r.append(1, longestJournaledTail)
@@ -272,22 +289,29 @@ func TestShortTailsShareOneFsync(t *testing.T) {
 	r.checkPowerCuts()
 }
 
-func TestCleanShutdownRemovesTheJournal(t *testing.T) {
+func TestCleanShutdownLeavesOnlyZerosForTheNextStart(t *testing.T) {
 	r := newJournalRig(t, 2, 1<<20)
 	r.appendAndSync(0, 1)
+	size := len(journalBytes(r.mem))
 	must(t, r.m.Close(t.Context()))
 	checkpoint, err := readFile(r.mem, "data/"+recoveryPointFile, smallFileLimit)
 	must(t, err)
-	if len(journalBytes(r.mem.CrashClone(1))) > 0 || bytes.Contains(checkpoint, []byte(journalMark.Topic)) {
-		t.Errorf("the journal is left, or its mark in %q", checkpoint)
+	if left := journalBytes(r.mem.CrashClone(1)); !bytes.Equal(left, make([]byte, size)) || bytes.Contains(checkpoint, []byte(journalMark.Topic)) {
+		t.Errorf("the journal has %d of %d bytes, or not only zeros, or its mark is in %q", len(left), size, checkpoint)
+	}
+	if has, err := HasJournal(r.mem.CrashClone(1), "data"); has || err != nil {
+		t.Errorf("HasJournal: %t, %v", has, err)
 	}
 
 	r.m, err = openJournaled(r.faulty, 1<<20)
 	must(t, err)
 	r.logs = r.m.Logs()
 	r.appendAndSync(0)
-	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.0:1]" {
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.a:1]" {
 		t.Errorf("the first tail after a clean start: %s", got)
+	}
+	if used := r.m.dirs[0].journal.current; used.size != int64(size) || used.used != 3*journalPage {
+		t.Errorf("after the start, %d of %d bytes are used", used.used, used.size)
 	}
 	r.checkPowerCuts()
 }
@@ -300,13 +324,13 @@ func TestFollowersLogIsReadyForTheJournalAfterAWhile(t *testing.T) {
 	r.append(1, 0)
 	r.m.Tick(time.Now().Add(2 * time.Minute))
 	r.appendAndSync(0)
-	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.1:1]" {
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.b:1]" {
 		t.Errorf("the first sync: %s", got)
 	}
 	r.checkPowerCuts()
 }
 
-// The records of the journal may be only in the page cache after a kill, and the start removes the journal.
+// The records of the journal may be only in the page cache after a kill, and the start takes the journal out of use.
 func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 	r := newJournalRig(t, 2, 1<<20)
 	r.appendAndSync(0, 1)
@@ -314,10 +338,14 @@ func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 	var err error
 	r.m, err = openJournaled(r.faulty, 1<<20)
 	must(t, err)
-	if len(journalBytes(r.mem)) > 0 {
-		t.Error("the start has left the journal")
-	}
+	requireJournalOutOfUse(t, r.mem)
 	r.checkPowerCuts()
+	for period := range 2 {
+		r.m.Tick(time.Now().Add(time.Duration(period+1) * (journalEraseInterval + time.Second)))
+	}
+	if bytes.Contains(journalBytes(r.mem), []byte("value ")) {
+		t.Error("the journal keeps records of the earlier process")
+	}
 }
 
 func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
@@ -356,10 +384,15 @@ func recoveredValues(t *testing.T, disk *vfs.Mem) []string {
 	defer m.unlock()
 	values, err := storedValues(m.Log(journalPartition(0)))
 	must(t, err)
-	if len(journalBytes(disk)) > 0 {
-		t.Error("the start has left the journal")
-	}
+	requireJournalOutOfUse(t, disk)
 	return values
+}
+
+func requireJournalOutOfUse(t *testing.T, disk *vfs.Mem) {
+	t.Helper()
+	if names, err := JournalFilesInUse(disk.CrashClone(1), "data"); len(names) > 0 || err != nil {
+		t.Errorf("the start has left %v in use: %v", names, err)
+	}
 }
 
 func TestJournalIsNotReplayedAfterAnotherProgramHasRun(t *testing.T) {
@@ -396,7 +429,7 @@ func TestDamagedJournalLeavesAPrefixOfEachLog(t *testing.T) {
 		f, err := disk.Open(journalPaths("data")[0])
 		must(t, err)
 		must(t, errors.Join(writeFull(f, []byte("rot"), int64(page)*journalPage+20), f.Close()))
-		if damaged := parseJournalFile(journalBytes(disk)).damaged; damaged != (page < 4) { // the last round may have been torn
+		if _, damaged := parseJournal(t, journalBytes(disk)); damaged != (page < 4) { // the last round may have been torn
 			t.Errorf("page %d: damaged is %t", page, damaged)
 		}
 		if got := recoveredValues(t, disk); !slices.Equal(got, r.written[0][:records]) {
@@ -428,10 +461,10 @@ func testJournalStays(t *testing.T) {
 		}
 		return nil
 	})
-	for range 5 {
-		r.appendAndSync(0)
-		r.checkPowerCuts()
-	}
+	r.appendAndSync(0)
+	r.roll(0) // so that the release needs a flush
+	r.appendAndSync(0)
+	r.checkPowerCuts()
 	if j := r.m.dirs[0].journal; j.generation != 1 || j.other.end == 0 {
 		t.Errorf("the journal is in generation %d, and its other file ends at %d", j.generation, j.other.end)
 	}
@@ -505,28 +538,48 @@ func TestPurgeSurvivesAPowerCutAfterSyncStart(t *testing.T) {
 	}
 }
 
+func parseJournal(t *testing.T, file []byte) (rounds [][]byte, damaged bool) {
+	header, state := parseJournalHeader(file)
+	if state != headerIntact {
+		return nil, state != headerUnused
+	}
+	damaged, err := readRounds(bytes.NewReader(file), int64(len(file)), header.salt, func(round []byte) error {
+		rounds = append(rounds, slices.Clone(round))
+		return nil
+	})
+	must(t, err)
+	return rounds, damaged
+}
+
 func FuzzJournal(f *testing.F) {
 	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: 3}, three())
 	entry := append(appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 2, int64(len(batch))), batch...)
 	f.Add(slices.Concat(entry, appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 4, 0), entry))
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		header := journalHeader{generation: 1, salt: 2}
-		parseJournalFile(entries)
-		parseJournalFile(append(header.appendPage(nil), entries...))
+		parseJournal(t, entries)
+		parseJournal(t, append(header.appendPage(nil), entries...))
 
 		round := append(make([]byte, journalRoundHeader), entries...)
 		sealRound(round, header.salt)
-		parsed := parseJournalFile(padToPage(append(header.appendPage(nil), round...)))
-		if parsed.journalHeader != header || parsed.damaged || len(parsed.rounds) != 1 || !bytes.Equal(parsed.rounds[0], entries) {
-			t.Fatalf("a sealed round became %+v", parsed)
+		rounds, damaged := parseJournal(t, padToPage(append(header.appendPage(nil), round...)))
+		if damaged || len(rounds) != 1 || !bytes.Equal(rounds[0], entries) {
+			t.Fatalf("a sealed round became %q, and damaged is %t", rounds, damaged)
 		}
-		all := journaledBatches{}
-		all.addRound(entries)
-		for _, batches := range all {
-			for i, b := range batches {
-				if !b.ValidCRC() || b.BaseOffset() < b.after || i > 0 && b.after <= batches[i-1].LastOffset() {
-					t.Fatalf("batch %d at %d follows %d", i, b.BaseOffset(), b.after)
+		all, survey := slices.Collect(journalEntries(entries)), journalSurvey{logs: map[noteKey]*surveyedLog{}}
+		for n, e := range all {
+			survey.note(n, e)
+		}
+		ends := map[noteKey]int64{}
+		for n, e := range all {
+			for after, b := range e.batches() {
+				if b.LastOffset() >= survey.logs[e.key].truncationAfter(n) || after < 0 {
+					continue
 				}
+				if !b.ValidCRC() || b.BaseOffset() < after || after < ends[e.key] {
+					t.Fatalf("entry %d has a batch at %d that follows %d, after a batch that ends at %d", n, b.BaseOffset(), after, ends[e.key])
+				}
+				ends[e.key] = b.LastOffset() + 1
 			}
 		}
 	})

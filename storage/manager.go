@@ -136,7 +136,7 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 			_ = d.fail(err) // told below
 		}
 		d.journal = m.newJournal(d)
-		d.syncer = newSyncer(d, d.journal)
+		d.syncer, d.writingBack = newSyncer(d, d.journal), make(chan struct{}, 1)
 		m.dirs = append(m.dirs, d)
 	}
 	m.noteSiblings()
@@ -250,7 +250,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		noted[n.noteKey] = n
 	}
 	started := m.opts.Now()
-	journaled, err := d.journal.read(m.opts.Log)
+	journaled, err := d.journal.survey(m.opts.Log)
 	if err != nil {
 		return err
 	}
@@ -300,7 +300,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		err := l.load(loadState{
 			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
 			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
-			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journaled: journaled[l.noteKey()],
+			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journalEnd: journaled.endOf(l),
 		})
 		if errors.Is(err, errNoLog) {
 			m.passOver(l)
@@ -312,16 +312,16 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		if d.clean && !haveHW { // an operator has put the log here
 			l.mayBeCommitted = l.LogEndOffset()
 		}
-		if l.shortened {
-			m.shortened.Store(true)
-		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if err := d.journal.endReplay(journaled, load); err != nil {
+	if err := d.journal.replay(journaled, load); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(load, func(l *Log) bool { return l.shortened }) {
+		m.shortened.Store(true)
 	}
 	d.startNotes.resume(slots, load)
 	if len(load) > 0 {

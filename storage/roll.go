@@ -140,6 +140,9 @@ func (l *Log) rollTo(next, end int64, now time.Time) (rolled bool, err error) {
 			return false, err
 		}
 		if l.spare != nil {
+			if next != end {
+				l.requireFlushFrom(end) // the journal cannot describe a gap without a batch
+			}
 			l.roll(next, now)
 			l.mu.Unlock()
 			return true, l.finishRolls()
@@ -322,11 +325,15 @@ func (l *Log) writeBackRolled() (end int64, err error) {
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	var names []string
-	for _, s := range segs[max(floorSegment(segs, l.recoveryPoint.Load()), 0) : len(segs)-1] {
+	rolled := segs[max(floorSegment(segs, l.recoveryPoint.Load()), 0) : len(segs)-1]
+	for _, s := range rolled {
 		names = append(names, s.name(logSuffix))
 	}
 	l.mu.Unlock()
 	if err := l.finishRolls(); err != nil {
+		return 0, err
+	}
+	if err := l.writeBackUnlocked(rolled...); err != nil {
 		return 0, err
 	}
 	for _, name := range names {

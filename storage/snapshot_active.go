@@ -114,6 +114,9 @@ func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 	if err != nil {
 		return l.dir.failOpen(err)
 	}
+	if err := l.writeBackUnlocked(s); err != nil {
+		return err
+	}
 	for _, name := range []string{s.name(logSuffix), s.offsets.path, s.times.path, s.txns.path, tmp} {
 		if err := l.syncUnlocked(name); err != nil {
 			return err

@@ -89,6 +89,13 @@ type spaceFile struct {
 	space *dirSpace
 }
 
+func (f *spaceFile) WriteDurably(p []byte, off int64) error {
+	defer f.space.wrote(len(p))
+	return f.space.try(func() error { return vfs.WriteDurably(f.File, p, off) })
+}
+
+func (f *spaceFile) WriteBack(off, n int64) error { return vfs.WriteBack(f.File, off, n) }
+
 func (f *spaceFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.space.try(func() (err error) {
 		n, err = f.File.WriteAt(p, off)

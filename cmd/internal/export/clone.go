@@ -69,8 +69,12 @@ func (e *exporter) cloneDirectory(ctx context.Context, d directory) error {
 	if err != nil {
 		return err
 	}
+	journal, err := storage.JournalFilesInUse(vfs.OS{}, d.From)
+	if err != nil {
+		return err
+	}
 	files = slices.DeleteFunc(files, func(f vfs.Info) bool {
-		return !readByRecovery.MatchString(f.Name) && !slices.Contains(storage.JournalFiles[:], f.Name)
+		return !readByRecovery.MatchString(f.Name) && !slices.Contains(journal, f.Name)
 	})
 	if err := e.cloneFiles(ctx, d.From, d.work(), files); err != nil {
 		return err

@@ -7,14 +7,16 @@ const (
 
 // Journal each take away a step by which a committed record becomes durable, or stays so.
 var Journal = []Fault{
-	{"round-is-not-synced", journalDoc, lostOnDisk, "", []edit{
-		{"storage/journal_file.go", "if err := f.file.Sync(); err != nil {", "if PLANTED { f.end = end; return nil }; if err := f.file.Sync(); err != nil {"},
-	}},
-	{"file-is-released-without-a-flush", journalDoc, lostOnDisk, "", []edit{after("storage", "func (j *journal) flush(journaled []journaledLog) error {", "return nil")}},
+	{"round-is-not-synced", journalDoc, lostOnDisk, "", []edit{{
+		"storage/journal_file.go", "if err := vfs.WriteDurably(f.file, pages, f.end); err != nil {",
+		"write := vfs.WriteDurably; if PLANTED { write = func(f vfs.File, p []byte, off int64) error { return writeFull(f, p, off) } }; " +
+			"if err := write(f.file, pages, f.end); err != nil {",
+	}}},
+	{"file-is-released-without-a-flush", journalDoc, lostOnDisk, "", []edit{after("storage", "func (j *journal) syncLogs(journaled []journaledLog) error {", "return nil")}},
 	{"truncation-writes-no-entry", journalDoc, "^P20 journal", "", []edit{after("storage", "func (j *journal) hasRecordsFrom(key noteKey, offset int64) bool {", "return false")}},
-	{"journal-is-not-replayed", journalDoc, lostOnDisk, "", []edit{after("storage", "func (l *Log) replayJournal(batches []journaledBatch) error {", "return nil")}},
+	{"journal-is-not-replayed", journalDoc, lostOnDisk, "", []edit{after("storage", "func (s *journalSurvey) appendTo(logs map[noteKey][]*Log) error {", "return nil")}},
 	{"start-removes-journal-without-a-flush", journalDoc, lostOnDisk + "|^P3 lost-write", "", []edit{
-		after("storage", "func (j *journal) endReplay(batches journaledBatches, loaded []*Log) error {", "return j.remove()"),
+		{"storage/journal_replay.go", "return l.Flush()", "if PLANTED { return nil }; return l.Flush()"},
 	}},
 	{"commit-does-not-wait-for-the-sync", journalDoc, "^P20 not on disk", "", []edit{
 		{"replication/durable.go", "return min(durable, l.logEnd)", "if PLANTED { return l.logEnd }; return min(durable, l.logEnd)"},

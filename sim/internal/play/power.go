@@ -134,8 +134,8 @@ func (m *machine) forgetTorn() {
 }
 
 func (m *machine) journalFiles(dir string) (contents [][]byte) {
-	for _, name := range storage.JournalFiles {
-		if _, err := m.disk.Files.Stat(path.Join(dir, name)); err == nil {
+	for _, name := range append(storage.JournalFiles[:], "gregor.journal.0", "gregor.journal.1") { // the latter are those of release 0.9.0
+		if info, err := m.disk.Files.Stat(path.Join(dir, name)); err == nil && !info.Dir {
 			contents = append(contents, m.readFile(path.Join(dir, name)))
 		}
 	}
@@ -143,7 +143,10 @@ func (m *machine) journalFiles(dir string) (contents [][]byte) {
 }
 
 func (m *machine) hasJournal() bool {
-	return slices.ContainsFunc(m.s.LogDirs, func(dir string) bool { return len(m.journalFiles(dir)) > 0 })
+	return slices.ContainsFunc(m.s.LogDirs, func(dir string) bool {
+		has, err := storage.HasJournal(m.disk.Files, dir)
+		return has || err != nil
+	})
 }
 
 // judgeSyncedCommit wants a leader to commit only what it has on its disk.

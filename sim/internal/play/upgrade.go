@@ -76,8 +76,8 @@ func (s *simulation) roll() {
 		s.tracef("UPGRADE %v gets %s", step.machine, step.release.name)
 		step.machine.release = step.release
 		restart, _ := step.machine.stop()
-		if step.release != today && s.bearsPowerCuts() && step.machine.hasJournal() {
-			// The former release ignores the journal, so a power cut could take synced records. The operator tries again after a start.
+		if step.release != today && step.machine.hasJournal() {
+			// The former release does not start after a crash of this one. The operator tries again after a start.
 			step.machine.release = today
 			restart()
 			return

@@ -1,0 +1,154 @@
+package storage
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
+func TestRollMakesNoSyncWaitForAFlush(t *testing.T) {
+	for _, padding := range []int{0, 2 * longestJournaledTail} {
+		r := newJournalRig(t, 1, 1<<20)
+		r.appendAndSync(0)
+		r.append(0, padding)
+		r.roll(0)
+		r.roll(0)
+		if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(0) })); got != "map[gregor.journal.a:1]" {
+			t.Errorf("a tail of %d bytes across two rolls: %s", padding, got)
+		}
+		r.checkPowerCuts()
+
+		// Recovery would drop this segment if the journal had to complete an earlier one.
+		r.append(0, 2*longestJournaledTail)
+		if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(0) })); got != "map[gregor.journal.a:1]" {
+			t.Errorf("a long tail before the flush of the old segments: %s", got)
+		}
+		r.checkPowerCuts()
+
+		r.m.AwaitIdle()
+		r.append(0, longestJournaledTail)
+		if got := r.countSyncs(func() { r.appendAndSync(0) }); len(got) != 1 || got["gregor.journal.a"] > 0 {
+			t.Errorf("a long tail after that flush: %v", got)
+		}
+		r.checkPowerCuts()
+	}
+}
+
+func TestNewLogSyncsOnlyItsNamesBeforeItUsesTheJournal(t *testing.T) {
+	r := newJournalRig(t, 2, 1<<20)
+	r.appendAndSync(0)
+	r.recreate(1)
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[data:1 gregor.journal.a:1 partition.metadata:1 t-1:1]" {
+		t.Errorf("the first sync: %s", got)
+	}
+	r.checkPowerCuts()
+}
+
+func TestRoundReadsOnlyLongerTailsBack(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	for padding, want := range map[int]int{0: 0, longestKeptTail: 1} {
+		reads := 0
+		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind == vfs.OpRead {
+				reads++
+			}
+			return nil
+		})
+		r.append(0, padding)
+		r.appendAndSync(0)
+		r.faulty.SetRule(nil)
+		if reads != want {
+			t.Errorf("a tail of more than %d bytes takes %d reads", padding, reads)
+		}
+		r.checkPowerCuts()
+	}
+}
+
+func TestTailsBeyondAFullRoundMakeTheNextRound(t *testing.T) {
+	const logs = 100
+	r := newJournalRig(t, logs, 64<<20)
+	r.appendAndSync(0)
+	var all []int
+	for i := range logs {
+		r.append(i, longestJournaledTail-1000)
+		all = append(all, i)
+	}
+	if got := fmt.Sprint(r.countSyncs(func() { must(t, r.trySync(all...)) })); got != "map[gregor.journal.a:2]" {
+		t.Errorf("6 MiB of short tails: %s", got)
+	}
+	must(t, r.checkDisk(r.mem.CrashClone(1)))
+}
+
+func TestReleaseTakesOneFsyncForEachLog(t *testing.T) {
+	r := newJournalRig(t, 3, 1<<20)
+	r.appendAndSync(0, 1, 2)
+	got := r.countSyncs(r.m.dirs[0].journal.erase)
+	if delete(got, "gregor.journal.a"); fmt.Sprint(got) != "map[00000000000000000000.log:3]" {
+		t.Errorf("a release: %v", got)
+	}
+	r.checkPowerCuts()
+	r.m.Tick(time.Now().Add(2 * time.Minute))
+	if l := r.logs[0]; l.RecoveryPoint() != l.LogEndOffset() {
+		t.Errorf("a while later, the recovery point is %d", l.RecoveryPoint())
+	}
+	r.checkPowerCuts()
+}
+
+func TestBusyJournalIsNotErasedInAddition(t *testing.T) {
+	r := newJournalRig(t, 1, 2*journalPage)
+	for range 6 {
+		r.appendAndSync(0)
+	}
+	if got := r.countSyncs(r.m.dirs[0].journal.erase); len(got) > 0 {
+		t.Errorf("after the rounds have overwritten both files: %v", got)
+	}
+	if all := string(journalBytes(r.mem)); strings.Count(all, "value ") > 2 {
+		t.Errorf("the journal has %d records", strings.Count(all, "value "))
+	}
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc
+}
+
+func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
+	const rounds = 400
+	dir := t.TempDir()
+	opts := Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: []string{dir}, NodeID: 1}
+	m, err := Open(opts)
+	must(t, err)
+	r := &journalRig{t: t, m: m, logs: make([]*Log, 1), written: make([][]string, 1), durable: make([]int, 1)}
+	r.logs[0], err = m.CreateLogIn(dir, journalPartition(0), TopicID{7}, DefaultLogConfig())
+	must(t, err)
+	for range rounds {
+		r.append(0, 100<<10)
+		must(t, r.trySync(0))
+	}
+	r.logs[0].shut()
+	m.unlock()
+	r.written = nil
+	must(t, writeFileAtomic(opts.FS, dir+"/t-0/"+fileName(0, logSuffix), nil))
+
+	before, most, writes := liveHeap(), uint64(0), 0
+	opts.FS = vfs.NewFaulty(opts.FS, func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix) {
+			if writes++; writes%100 == 0 {
+				most = max(most, liveHeap())
+			}
+		}
+		return nil
+	})
+	m, err = Open(opts)
+	must(t, err)
+	defer func() { must(t, m.Close(t.Context())) }()
+	if end := m.Log(journalPartition(0)).LogEndOffset(); end != rounds || most == 0 || most > before+10<<20 {
+		t.Errorf("the replay of 40 MiB has recovered %d of %d records, and the heap has grown from %d to %d bytes", end, rounds, before, most)
+	}
+}

@@ -1,0 +1,169 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// releaseSyncsAtOnce lets the fsyncs share the commits of the file system. A round queues behind at most that many writes.
+	releaseSyncsAtOnce = 8
+	// hurriedSyncsAtOnce applies once the current file is half full.
+	hurriedSyncsAtOnce   = 32
+	journalEraseInterval = time.Minute
+)
+
+// leaveFullFile goes on with the other file, if that has been released. Under writing.
+func (j *journal) leaveFullFile() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.other.releasing || j.other.end > 0 {
+		return
+	}
+	full := j.current
+	j.switchFiles()
+	full.releasing = true
+	j.releases.Go(func() { j.release(full, full.end) })
+}
+
+func (j *journal) switchFiles() {
+	j.current, j.other = j.other, j.current
+	j.generation++
+	j.fillsUp.Store(false)
+}
+
+// release syncs the logs of a file in their segments, takes the file out of use, and erases it from a position on. If that finds no space
+// or no descriptor, the next call of erase tries again.
+func (j *journal) release(f *journalFile, eraseFrom int64) {
+	j.mu.Lock()
+	logs := slices.Collect(maps.Values(f.logs))
+	j.mu.Unlock()
+	err := j.syncLogs(logs)
+	if err == nil {
+		if err = j.empty(f, eraseFrom); err != nil {
+			_ = j.dir.failOpen(err)
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if f.releasing = false; err == nil {
+		f.end = 0
+		clear(f.logs)
+	}
+}
+
+func (j *journal) empty(f *journalFile, eraseFrom int64) error {
+	if j.lacksSpace() {
+		return f.remove(j.fs)
+	}
+	if err := f.invalidate(j.fs); err != nil {
+		return err
+	}
+	return f.erase(j.fs, eraseFrom, j.stopped.Load) // a clean shutdown erases the rest
+}
+
+func (j *journal) syncLogs(journaled []journaledLog) error {
+	var logs []*Log
+	for _, in := range journaled {
+		if in.end > max(in.log.RecoveryPoint(), in.log.unsyncedTail().inSegments.end) {
+			logs = append(logs, in.log)
+		}
+	}
+	for len(logs) > 0 {
+		atOnce := releaseSyncsAtOnce
+		if j.fillsUp.Load() {
+			atOnce = hurriedSyncsAtOnce
+		}
+		next := logs[:min(atOnce, len(logs))]
+		if err := parallel(atOnce, next, j.syncLog); err != nil {
+			return err
+		}
+		logs = logs[len(next):]
+	}
+	return nil
+}
+
+func (j *journal) syncLog(l *Log) error {
+	err := l.writeBack(l.unsyncedTail().to.seg, j.fillsUp.Load)
+	if j.stopped.Load() {
+		return errClosed
+	}
+	if err == nil {
+		err = l.syncInSegment(l.unsyncedTail())
+	}
+	if l.removed.Load() {
+		return nil
+	}
+	return err
+}
+
+// erase is the periodic task that releases one file, and overwrites all of it with zeros. So the journal keeps no record for longer than
+// three periods, whatever has deleted that record in its log.
+func (j *journal) erase() {
+	j.writing.Lock()
+	overwritten := j.generation-j.erasedGeneration > 3 // by the rounds since the last call, in both files
+	j.erasedGeneration = j.generation
+	j.writing.Unlock()
+	if !overwritten {
+		j.releaseOne(func(f *journalFile) bool { return f.used > 0 })
+	}
+}
+
+// releaseOne releases the older file, unless a release is running or neither file needs one.
+func (j *journal) releaseOne(needsRelease func(*journalFile) bool) {
+	if f := j.beginRelease(needsRelease); f != nil {
+		j.release(f, 0)
+	}
+}
+
+func (j *journal) beginRelease(needsRelease func(*journalFile) bool) *journalFile {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case j.dir.err() != nil, j.other.releasing, !needsRelease(j.other) && !needsRelease(j.current):
+		return nil
+	case j.other.end == 0: // otherwise its last release has failed
+		j.switchFiles()
+	}
+	j.other.releasing = true
+	return j.other
+}
+
+// retire ends the use of a journal whose logs have been flushed. The files stay for the next start, with only zeros, because growing them
+// again would slow that start's first minutes. If ctx ends before they are erased, they are removed.
+func (j *journal) retire(ctx context.Context) error {
+	j.close()
+	defer j.close()
+	// The older file goes first, because the newer one may have a truncation of its records.
+	for _, f := range []*journalFile{j.other, j.current} {
+		err := f.invalidate(j.dir.fs)
+		if err == nil && !j.lacksSpace() {
+			err = f.erase(j.dir.fs, 0, func() bool { return ctx.Err() != nil })
+		}
+		if lacksSpace(err) || err == nil && f.used > 0 {
+			err = f.remove(j.dir.fs)
+		}
+		if err != nil {
+			return fmt.Errorf("erase the journal: %w", err)
+		}
+	}
+	j.marked.Store(false)
+	return letPreviousReleaseIn(j.dir.fs, j.dir.path)
+}
+
+// remove is retire without keeping the files.
+func (j *journal) remove() error {
+	j.close()
+	for _, f := range []*journalFile{j.other, j.current} {
+		if err := f.remove(j.dir.fs); err != nil {
+			return fmt.Errorf("remove the journal: %w", err)
+		}
+	}
+	j.marked.Store(false)
+	return letPreviousReleaseIn(j.dir.fs, j.dir.path)
+}

@@ -1,0 +1,46 @@
+package storage
+
+// The journal's two files take at most a tenth of their volume, and 512 MiB. They never make the directory full: they grow only while
+// twice the directory's reserve stays free, and are truncated when the free space has fallen halfway from there to the reserve.
+
+// leastTruncationRoom is for the rounds that have only truncations, which a file also takes when it is too full for tails.
+const leastTruncationRoom = 64 * journalPage
+
+// journalLimits are the positions in a file up to which it takes tails, and truncations.
+type journalLimits struct{ tails, truncations int64 }
+
+// isFull leaves a margin, so that the last rounds of a file need not turn tails away.
+func (l journalLimits) isFull(end int64) bool { return end > 0 && end >= l.tails-l.tails/32 }
+
+// limitsOf needs the file to belong to the caller.
+func (j *journal) limitsOf(f *journalFile) journalLimits {
+	space, tails := j.dir.space.last.Load(), j.thresholds.journalFileBytes
+	room := max(tails/15, leastTruncationRoom)
+	if share := space.TotalBytes / 20; share > 0 && share < tails+room {
+		room = max(share/16, leastTruncationRoom)
+		tails = min(tails, share-room)
+	}
+	limits := journalLimits{tails: max(tails, 0), truncations: max(tails, 0) + room}
+	if space.TotalBytes > 0 {
+		limits.tails = min(limits.tails, f.size+max(space.FreeBytes-2*space.ReserveBytes, 0))
+	}
+	if j.lacksSpace() {
+		limits.tails = 0
+	}
+	limits.tails -= limits.tails % journalPage
+	return limits
+}
+
+func (j *journal) lacksSpace() bool {
+	space := j.dir.space.last.Load()
+	return space.Full || space.FreeBytes/3 < space.ReserveBytes/2
+}
+
+// yieldSpace is the periodic task that truncates both files when the volume fills.
+func (j *journal) yieldSpace() {
+	for range j.files {
+		if j.lacksSpace() {
+			j.releaseOne(func(f *journalFile) bool { return f.size > 0 })
+		}
+	}
+}

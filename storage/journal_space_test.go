@@ -1,0 +1,49 @@
+package storage
+
+import (
+	"testing"
+	"time"
+)
+
+func TestJournalTakesATenthOfItsVolumeAnd512MiBAtMost(t *testing.T) {
+	for _, total := range []int64{1 << 20, 64 << 20, 1 << 30, 5 << 30, 6 << 30, 1 << 40} {
+		r := newJournalRig(t, 0, defaultThresholds().journalFileBytes)
+		r.mem.SetCapacity(total)
+		r.m.dirs[0].space.check()
+		j := r.m.dirs[0].journal
+		limits, want := j.limitsOf(j.current), min(total/20, 256<<20)
+		if limits.tails > 0 && limits.truncations != want || (limits.tails < want*9/10) != (total < 5<<20) {
+			t.Errorf("on a volume of %d MiB, a file has the limits %+v", total>>20, limits)
+		}
+	}
+}
+
+func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
+	const total, reserve = 16 << 20, 2 << 20
+	r := newJournalRig(t, 1, defaultThresholds().journalFileBytes)
+	r.mem.SetCapacity(total)
+	r.m.SetSpaceLimits(SpaceLimits{MinFreeBytes: reserve})
+	r.m.Tick(time.Now())
+	for range 500 {
+		r.appendAndSync(0)
+	}
+	if size := len(journalBytes(r.mem)); size < total/20 || size > total/10 {
+		t.Errorf("the journal has %d bytes", size)
+	}
+
+	// Another program leaves a little more than the reserve.
+	must(t, writeFileAtomic(r.mem, "other", make([]byte, r.m.Space("data").FreeBytes-reserve*5/4)))
+	r.m.Tick(time.Now())
+	r.m.Tick(time.Now())
+	if size := len(journalBytes(r.mem)); size > 0 {
+		t.Errorf("on a volume that fills, the journal keeps %d bytes", size)
+	}
+	for range 200 {
+		r.appendAndSync(0)
+		r.m.Tick(time.Now())
+	}
+	if space := r.m.Space("data"); space.Full || space.FreeBytes < reserve*7/4 {
+		t.Errorf("the journal has grown again: %+v", space)
+	}
+	must(t, r.checkDisk(r.mem.CrashClone(1)))
+}

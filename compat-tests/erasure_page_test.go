@@ -47,7 +47,7 @@ gregor produce accounts -p 1 -k '|' --key-subject accounts-key --key-version 1 '
 		"unset GREGOR_BROKERS\nexport GREGOR_CLUSTER=page\n" +
 		"disks() {\n" + disks + "\n}\n" + prepare +
 		"gregor tier backup\n{ disks 2>/dev/null || true; } | sed 's/^/before: /'\n{\n" + bucket + "\n} | sed 's/^/bucket: /'\n" + erase +
-		// The journal's timer has no setting, and a clean shutdown removes the journal too.
+		// The journal's timer has no setting, and a clean shutdown erases the journal too.
 		"while [ -n \"$(disks 2>/dev/null | grep -v gregor.journal)\" ]; do sleep 0.2; done\n" +
 		"{ gregor consume customers; gregor consume orders; gregor consume accounts; } | sed 's/^/kept: /'\ngregor group lag billing\n" +
 		"kill %1\nwait %1\n{ disks 2>/dev/null || true; } | sed 's/^/after: /'\n"

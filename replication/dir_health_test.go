@@ -157,7 +157,7 @@ func TestStalledDirectoryIsReportedAndRejectsRequests(t *testing.T) {
 }
 
 func TestHangingSyncIsAStall(t *testing.T) {
-	for file, recordBytes := range map[string]int{storage.JournalFiles[0]: 1, ".log": 300 << 10} {
+	for file, recordBytes := range map[string]int{"gregor.journal.a": 1, ".log": 300 << 10} {
 		synctest.Test(t, func(t *testing.T) {
 			w, faulty, _ := reportingWorld(t, "/a")
 			w.set(testTopic{name: "t", n: 1, partitions: 1, replicas: []int32{1}})

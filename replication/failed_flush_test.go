@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// unflushable is a log with flush.messages=1 on a disk that takes batches, but has no room for the leader epoch file that a flush writes.
+// unflushable is a log with flush.messages=1 on a disk that takes batches, but has no room for the topic id, which the first sync writes again.
 type unflushable struct {
 	log   *storage.Log
 	logs  *storage.Manager
@@ -34,7 +34,7 @@ func newUnflushable(t *testing.T) unflushable {
 		t.Fatal(err)
 	}
 	files.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "leader-epoch-checkpoint") {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, "partition.metadata") {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil

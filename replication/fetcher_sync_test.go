@@ -43,7 +43,7 @@ func TestFollowerSyncsPartitionsTogether(t *testing.T) {
 		var syncing atomic.Int32
 		release := make(chan struct{})
 		fs.SetRule(func(op vfs.Op) *vfs.Fault {
-			if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, ".log") {
+			if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, "partition.metadata") { // the first sync of a new log
 				return nil
 			}
 			syncing.Add(1)

@@ -23,7 +23,7 @@
 //	a log directory    dir*.go identity.go formats.go process.go stamp*.go probe.go; space*.go for a full disk
 //	segments           log.go segment*.go roll.go flush.go handle.go hardlink.go
 //	writes             check.go check_cost.go inflate.go validate a batch, and append.go writes it
-//	syncs              durable.go syncer.go make records durable, the short tails through journal*.go
+//	syncs              durable.go syncer.go tail*.go make records durable, the short tails through journal*.go; writeback.go
 //	reads              read*.go slice.go lookup.go; index*.go seek.go scan.go find a position
 //	producers          producers.go snapshot*.go; for transactions verify.go txnindex.go aborted.go open_transactions.go
 //	stored offsets     checkpoint.go epochs.go logstart.go startnotes.go savedoffsets.go atomicfile.go
@@ -42,8 +42,9 @@
 //	                                            directory has seen (stamp.go)
 //	  gregor.processes                          ids of the last processes that used the directory,
 //	                                            so that the broker knows them to be dead (process.go)
-//	  gregor.journal.0, gregor.journal.1        copies of the logs' newest records; until a clean
-//	                                            shutdown (journal.go, journal_format.go)
+//	  gregor.journal.a, gregor.journal.b        copies of the logs' newest records; only zeros after a
+//	                                            clean shutdown (journal.go, journal_format.go)
+//	  gregor.journal.0/                         while those may have records (journal_previous_release.go)
 //	  .reserve                                  space that is released when the disk is full
 //	                                            (space_file.go)
 //	  .kafka_cleanshutdown                      {"version":0,"brokerEpoch":7,"directories":[<ids>]}
@@ -232,6 +233,7 @@
 //	periodicTask.mu > logDir.changeMu > Log.housekeepingMu > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
 //	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
 //	Log.housekeepingMu > logDir.ckptMu > startNotes.mu, Manager.mu
+//	logDir.writingBack > segment.mu, handle.syncing
 //	Log.housekeepingMu > journal.writing > journal.mu, logDir.ckptMu
 //	innermost, holding nothing else: Manager.mu, syncer.mu, the pacers' locks, Log.tailMu,
 //	  Log.epochMu, background.mu, segmentCache.mu, handle.mu

@@ -48,3 +48,12 @@ func letPreviousReleaseIn(files vfs.FS, dir string) error {
 	}
 	return files.SyncDir(dir)
 }
+
+// keepPreviousReleaseOutOfAll is for a node with several log directories, which that release starts if it can read any of them.
+func (m *Manager) keepPreviousReleaseOutOfAll() {
+	for _, d := range m.dirs {
+		if len(m.dirs) > 1 && d.err() == nil {
+			_ = keepPreviousReleaseOut(m.files, d.path) // the directory's first round tries again
+		}
+	}
+}

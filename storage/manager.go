@@ -109,6 +109,7 @@ func Open(opts Options) (*Manager, error) {
 	for _, d := range m.dirs {
 		m.watchSpace(d, opts.Now())
 	}
+	m.keepPreviousReleaseOutOfAll()
 	m.scheduleTasks(opts.Now())
 	m.noteMissing()
 	m.compareDigest()

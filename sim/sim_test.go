@@ -107,8 +107,8 @@ func TestFormerReleaseGetsItsOwnImportPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := files[filepath.FromSlash("m/sim/internal/former/node/network.go")]
-	if !strings.Contains(got, "m "+module+`sim/internal/former/metadata"`) || !strings.Contains(got, module+`storage/vfs"`) || len(files) != 2 {
-		t.Errorf("%d files, with the player's; the node's is:\n%s", len(files), got)
+	if !strings.Contains(got, "m "+module+`sim/internal/former/metadata"`) || !strings.Contains(got, module+`storage/vfs"`) || len(files) != 3 {
+		t.Errorf("%d files, with those of the player and of the disks; the node's is:\n%s", len(files), got)
 	}
 	if err := (overlay.Overlay{}).AddFormer("m", archive("node/node.go")); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("a release without seams: %v", err)

@@ -154,6 +154,7 @@
 //     batch with a wrong length, wrong offsets or a wrong CRC. All earlier batches stay, even if they were
 //     never synced. If a crash does not explain the damage, the removed records go to a stray log
 //     (loadState.needsStray).
+//   - A write-back has failed, so batches are in the page cache only. See "Disk errors".
 //   - Synced records are only in the journal. They are appended when the rest of the recovery has
 //     found the log's end (journal_replay.go).
 //   - Index entries above the snapshot are torn. They are dropped. If the remaining entries do not lead to
@@ -206,8 +207,8 @@
 // If a write, an fsync or a rename fails, or a write is short, the write is undone if the disk allows that.
 // The log directory goes offline until the process ends, every request to its logs gets KAFKA_STORAGE_ERROR,
 // and it gets no marker of a clean shutdown. Nothing is retried, because Linux marks the dirty pages as clean
-// after a failed fsync, so a second fsync succeeds. Reads still see such pages, so recovery drops the data
-// that it is going to validate from the page cache.
+// after a failed fsync, so a second fsync succeeds. Reads still see such pages, so recovery reads past the page
+// cache, and writes the batches above the recovery point again (recover_rewrite.go).
 //
 // If an operation other than fsync finds no space, the directory is full, but stays online (space.go). Only an
 // operation that cannot be repeated, such as a truncation, takes the directory offline when the reserve is

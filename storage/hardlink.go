@@ -2,7 +2,7 @@ package storage
 
 // A log file may have a second name in a directory that is not ours: that of the Apache Kafka from which it was imported, or
 // a backup of hard links. Its bytes must stay what they are there. Files are only ever removed, which takes one name away,
-// and appended to, cut or overwritten after unshare.
+// and appended to, cut or overwritten with other bytes after unshare.
 
 // shared says whether a segment's log file has more than one name.
 func (l *Log) shared(s *segment) (bool, error) {

@@ -206,7 +206,7 @@ func (l *Log) writeID(fsys vfs.FS, id TopicID) error {
 }
 
 // syncID makes the topic id durable. It writes the id again, because an fsync that failed in an earlier process may have left the id
-// in the page cache only (vfs.DropCacheFrom). Dropping that page would cost the log its id.
+// in the page cache only (recover_rewrite.go).
 func (l *Log) syncID() error {
 	f, err := l.fs.Open(path.Join(l.path, partitionMetaFile))
 	if err != nil {

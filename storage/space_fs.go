@@ -105,4 +105,6 @@ func (f *spaceFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-func (f *spaceFile) DropCacheFrom(pos int64) error { return vfs.DropCacheFrom(f.File, pos) }
+func (f *spaceFile) ReadUncachedAt(p []byte, off int64) (int, error) {
+	return vfs.ReadUncachedAt(f.File, p, off)
+}

@@ -191,12 +191,6 @@ func (f *boundedFile) Sync() error {
 	return f.File.Sync()
 }
 
-func (f *boundedFile) DropCacheFrom(pos int64) error {
-	f.disk.changes.Enter()
-	defer f.disk.changes.Leave()
-	return DropCacheFrom(f.File, pos)
-}
-
 func (f *boundedFile) Close() error {
 	f.disk.changes.Enter()
 	defer f.disk.changes.Leave()

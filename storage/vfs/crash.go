@@ -77,8 +77,8 @@ func (c *cloner) clone(n *memNode) *memNode {
 	if !n.isDir() {
 		out.synced = c.contents(n)
 		out.data = slices.Clone(out.synced)
-		if c.rng == nil && n.lostWrites { // the page cache outlives the process
-			out.data, out.lostWrites = slices.Clone(n.data), true
+		if c.rng == nil && n.lost != nil { // the page cache outlives the process
+			out.data, out.lost = slices.Clone(n.data), new(*n.lost)
 		}
 		return out
 	}

@@ -42,8 +42,9 @@ type Fault struct {
 	Short int
 	Until <-chan struct{}
 	// LosesWrites makes a failed Sync of a Mem's file behave as on Linux: reads still see what was written since the last Sync,
-	// but no later Sync makes that durable. See DropCacheFrom.
+	// but no later Sync makes that durable. Like chooses the file system. See ReadUncachedAt.
 	LosesWrites bool
+	Like        Loss
 }
 
 // Rule returns the fault for an operation, or nil to let the operation proceed.
@@ -269,12 +270,10 @@ func (f *faultyFile) Sync() error {
 		return f.File.Sync()
 	}
 	if inMemory, ok := f.File.(*memFile); ok && fault.LosesWrites {
-		inMemory.loseWrites()
+		inMemory.loseWrites(fault.Like)
 	}
 	return memError(string(OpSync), f.Name(), fault.Err)
 }
-
-func (f *faultyFile) DropCacheFrom(pos int64) error { return DropCacheFrom(f.File, pos) }
 
 func (f *faultyFile) Size() (int64, error) {
 	if err := f.fs.err(OpSize, f.Name()); err != nil {

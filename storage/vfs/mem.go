@@ -35,8 +35,8 @@ type memNode struct {
 	synced  []byte
 	ops     []fileOp
 	modTime time.Time
-	// lostWrites says that data has writes which a failed Sync has removed from ops.
-	lostWrites bool
+	// lost is not nil if data may have writes which a failed Sync has removed from ops.
+	lost *lostWrites
 }
 
 func (n *memNode) isDir() bool { return n.children != nil }

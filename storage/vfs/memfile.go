@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"bytes"
 	"io"
 	"io/fs"
 	"slices"
@@ -30,13 +29,18 @@ func (f *memFile) check(op string) error {
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	return f.read(f.n.data, p, off)
+}
+
+// read serves a read from the given contents. Under m.mu.
+func (f *memFile) read(data, p []byte, off int64) (int, error) {
 	if err := f.check("read"); err != nil {
 		return 0, err
 	}
-	if off >= int64(len(f.n.data)) {
+	if off >= int64(len(data)) {
 		return 0, io.EOF
 	}
-	n := copy(p, f.n.data[off:])
+	n := copy(p, data[off:])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -57,7 +61,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		}
 		p = p[:end-off]
 	}
-	f.n.ops = append(f.n.ops, fileOp{off, append([]byte{}, p...)})
+	f.n.ops = append(f.n.ops, fileOp{off, f.n.lost.reachesDisk(p, off)})
 	f.n.data = writeAt(f.n.data, p, off)
 	f.n.modTime = time.Now()
 	return len(p), err
@@ -92,6 +96,9 @@ func (f *memFile) Truncate(size int64) error {
 func (n *memNode) truncate(size int64) {
 	n.ops = append(n.ops, fileOp{off: size})
 	n.data = resize(n.data, size)
+	if n.lost != nil {
+		n.lost.to = min(n.lost.to, size)
+	}
 	n.modTime = time.Now()
 }
 
@@ -125,7 +132,7 @@ func (f *memFile) Sync() error {
 
 // durableAfterSync returns what the disk would hold after a successful Sync.
 func (n *memNode) durableAfterSync() []byte {
-	if !n.lostWrites {
+	if n.lost == nil {
 		return slices.Clone(n.data)
 	}
 	data := slices.Clone(n.synced)
@@ -140,30 +147,6 @@ func (op fileOp) apply(data []byte) []byte {
 		return resize(data, op.off)
 	}
 	return writeAt(data, op.data, op.off)
-}
-
-// loseWrites is Fault.LosesWrites. The file's size is not in its pages, so a later Sync still makes the size durable.
-func (f *memFile) loseWrites() {
-	f.m.mu.Lock()
-	defer f.m.mu.Unlock()
-	truncations := slices.DeleteFunc(f.n.ops, func(op fileOp) bool { return op.data != nil })
-	f.n.ops, f.n.lostWrites = append(truncations, fileOp{off: int64(len(f.n.data))}), true
-}
-
-// DropCacheFrom is for the function of that name.
-func (f *memFile) DropCacheFrom(pos int64) error {
-	f.m.mu.Lock()
-	defer f.m.mu.Unlock()
-	if err := f.check("fadvise"); err != nil {
-		return err
-	}
-	if f.n.lostWrites {
-		data, cached := f.n.durableAfterSync(), f.n.data[:min(pos, int64(len(f.n.data)))]
-		f.n.lostWrites = !bytes.HasPrefix(data, cached)
-		copy(data, cached)
-		f.n.data = data
-	}
-	return nil
 }
 
 func (f *memFile) Size() (int64, error) {

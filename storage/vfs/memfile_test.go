@@ -29,8 +29,8 @@ func TestFailedSyncLosesWritesAsOnLinux(t *testing.T) {
 	expect("after a power cut", mem.CrashClone(1), "a\x00c")
 	expect("after a kill and a power cut", mem.KillClone().CrashClone(1), "a\x00c")
 	_, err = f.WriteAt([]byte("d"), 3)
-	if err = errors.Join(err, DropCacheFrom(f, 0)); err != nil {
-		t.Fatal(err)
+	onDisk := make([]byte, 4)
+	if _, readErr := ReadUncachedAt(f, onDisk, 0); err != nil || readErr != nil || string(onDisk) != "a\x00cd" {
+		t.Errorf("without the cache: %q, %v", onDisk, errors.Join(err, readErr))
 	}
-	expect("without the cache", mem, "a\x00cd")
 }

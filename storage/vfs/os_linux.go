@@ -66,11 +66,3 @@ func preallocate(f *osFile, size int64) error {
 		}
 	}
 }
-
-// largestFolio is the largest unit of the page cache. Linux evicts no unit that begins before the range.
-const largestFolio = 2 << 20
-
-// DropCacheFrom evicts the file's clean pages. Dirty pages stay, and their writeback begins.
-func (f *osFile) DropCacheFrom(pos int64) error {
-	return os.NewSyscallError("fadvise", unix.Fadvise(int(f.fd), pos-pos%largestFolio, 0, unix.FADV_DONTNEED))
-}

@@ -100,17 +100,6 @@ func MakeLogDir(fsys FS, name string) error {
 	return fsys.MkdirAll(name)
 }
 
-// DropCacheFrom makes later reads of a file, from a position on, return what the disk holds, or what is still going to be written to
-// it. It may drop more. After a failed fsync Linux marks the unwritten pages as clean: reads still see them, also in the next process,
-// and the next fsync succeeds without writing them. DropCacheFrom does nothing on other operating systems. A File that wraps another
-// File must pass the call on, in a method of this name.
-func DropCacheFrom(f File, pos int64) error {
-	if cached, ok := f.(interface{ DropCacheFrom(pos int64) error }); ok {
-		return cached.DropCacheFrom(pos)
-	}
-	return nil
-}
-
 // File is an open file, read and written only at explicit positions, so that one descriptor serves many readers.
 type File interface {
 	io.ReaderAt

@@ -22,6 +22,9 @@ const (
 //go:embed testdata/former.go.txt
 var formerFile string
 
+// sharedFile has what only the former release calls in the shared package. COMPAT(0.9)
+const sharedFile = "package vfs\n\nfunc DropCacheFrom(File, int64) error { return nil }\n"
+
 var ownImport = regexp.MustCompile(`(?m)^(\s*(?:import\s+)?(?:[\w.]+\s+)?"` + regexp.QuoteMeta(modulePath) + `)([^"]+)"`)
 
 // AddFormer puts another release, a tar archive of its tree, into the module at root, and lets the player start its nodes.
@@ -51,6 +54,7 @@ func (o Overlay) AddFormer(root string, archive io.Reader) error {
 		return errors.New("the former release is too old: it cannot run on a simulated network")
 	}
 	o[filepath.Join(root, "sim/internal/play/former.go")] = formerFile
+	o[filepath.Join(root, sharedPackage, "former.go")] = sharedFile
 	return nil
 }
 

@@ -44,7 +44,9 @@ func (d *Disk) Mount(p *Process) vfs.FS {
 			p.awaitRunning()
 			close(done)
 		})
-		return &vfs.Fault{Err: fault.Err, Short: fault.Short, Until: done}
+		delayed := fault
+		delayed.Until = done
+		return &delayed
 	})
 }
 

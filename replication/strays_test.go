@@ -34,6 +34,32 @@ func TestOnlyAWatchedEventDeletesALog(t *testing.T) {
 	}
 }
 
+// A power cut takes the topic id of a log that was never synced.
+func TestLogWithoutATopicIDIsSetAsideOnlyIfItHasRecords(t *testing.T) {
+	for _, records := range []int{0, 1} {
+		d := newDisk(t)
+		logs := d.open(t)
+		w := newWorld(t, logs)
+		w.set(topicT)
+		if records > 0 {
+			produce(t, w.find("t", 0), records)
+		}
+		killed := d.fs.(*vfs.Mem).KillClone()
+		closeLogs(t, logs)
+		if err := killed.Remove("/d/t-0/partition.metadata"); err != nil {
+			t.Fatal(err)
+		}
+		d.fs = killed
+		logs = d.open(t)
+		w = newWorld(t, logs)
+		w.set(topicT)
+		if s := w.find("t", 0).Snapshot(); s.Err != nil || s.LogEnd != 0 || len(strays(t, d)) != records {
+			t.Errorf("%d records: %+v, strays %q", records, s, strays(t, d))
+		}
+		closeLogs(t, logs)
+	}
+}
+
 func TestARecordedDeletionDeletesALogAfterANewListing(t *testing.T) {
 	d := newDisk(t)
 	logs := d.open(t)

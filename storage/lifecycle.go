@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -53,7 +54,8 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 func (l *Log) readID() error {
 	name := path.Join(l.path, partitionMetaFile)
 	data, err := readFile(l.fs, name, smallFileLimit)
-	if err == nil {
+	// A power cut leaves the file of a new log empty, or with zeros. That counts as a missing file.
+	if err == nil && len(bytes.TrimLeft(data, "\x00")) > 0 {
 		var id TopicID
 		if id, err = parsePartitionMeta(name, data); err == nil {
 			l.id.Store(&id)

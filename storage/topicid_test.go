@@ -4,8 +4,31 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
+
+func TestTopicIDThatAPowerCutTookCausesNoWarning(t *testing.T) {
+	for text, warns := range map[string]bool{"": false, "\x00\x00\x00": false, "garbage": true} {
+		mem := vfs.NewMem()
+		m, err := Open(Options{FS: mem, Dirs: []string{"/d"}, NodeID: 1})
+		must(t, err)
+		_, err = m.CreateLogIn("/d", TopicPartition{Topic: "t"}, TopicID{7}, DefaultLogConfig())
+		must(t, errors.Join(err, writeFileAtomic(mem, "/d/t-0/"+partitionMetaFile, []byte(text))))
+		m.unlock()
+		var lines strings.Builder
+		m, err = Open(Options{FS: mem.KillClone(), Dirs: []string{"/d"}, NodeID: 1, Log: zerolog.New(&lines).Level(zerolog.WarnLevel)})
+		must(t, err)
+		m.unlock()
+		if (lines.Len() > 0) != warns {
+			t.Errorf("%q: the start logs %q", text, &lines)
+		}
+	}
+}
 
 func TestUnreadableTopicIDIsNotAMissingOne(t *testing.T) {
 	t.Parallel()

@@ -16,18 +16,24 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 	if isShared, err := l.shared(s); err != nil || !isShared {
 		return false, err
 	}
+	err := l.renewFile(s, size)
+	return err == nil, err
+}
+
+// renewFile durably replaces a segment's log file by a copy of its first size bytes.
+func (l *Log) renewFile(s *segment, size int64) error {
 	if err := l.checkSpaceForCopy(size); err != nil {
-		return false, err
+		return err
 	}
 	from, err := s.borrow()
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer from.release()
 	tmp := s.name(logSuffix) + tmpSuffix
 	f, err := l.files.Create(tmp)
 	if err != nil {
-		return false, err
+		return err
 	}
 	err = l.copyFile(f, from.file, size)
 	if err == nil {
@@ -38,11 +44,11 @@ func (l *Log) unshare(s *segment, size int64) (bool, error) {
 	}
 	if err != nil {
 		_ = l.fs.Remove(tmp) // it may hold the last free bytes; otherwise the next start removes it
-		return false, err
+		return err
 	}
 	if err := renameDurably(l.fs, tmp, s.name(logSuffix)); err != nil {
-		return false, err
+		return err
 	}
 	s.closeFile()
-	return true, nil
+	return nil
 }

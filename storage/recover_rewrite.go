@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"path"
+	"syscall"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -16,6 +17,23 @@ import (
 //
 //   - It reads past the page cache, and cuts the log where the disk's data ends. btrfs serves that read of a small file from the page cache.
 //   - It writes again what it has read. In ext4, that write never reaches blocks whose first write has failed, unless a cut has freed them.
+
+// diskReader is a file whose reads bypass the page cache. In some versions of Linux, ext4 fails such a read of blocks whose write has
+// failed, until the next mount. A cut there could lose records for a passing error. So the page cache serves that read, if it still can, and
+// the caller must replace the file.
+type diskReader struct {
+	vfs.File
+	failed bool
+}
+
+func (r *diskReader) ReadAt(p []byte, off int64) (int, error) {
+	n, err := vfs.ReadUncachedAt(r.File, p, off)
+	if errors.Is(err, syscall.EIO) {
+		r.failed = true
+		return r.File.ReadAt(p, off)
+	}
+	return n, err
+}
 
 // rewriteChunk is how much a tailRewriter writes at once.
 const rewriteChunk = 256 << 10
@@ -71,14 +89,15 @@ func (l *Log) restoreLostID() error {
 		return err
 	}
 	onDisk, cached := make([]byte, len(text)), make([]byte, len(text))
-	_, diskErr := vfs.ReadUncachedAt(f, onDisk, 0)
+	disk := diskReader{File: f}
+	_, diskErr := disk.ReadAt(onDisk, 0)
 	_, cacheErr := f.ReadAt(cached, 0)
 	for _, err := range []error{f.Close(), diskErr, cacheErr} {
 		if err != nil && !errors.Is(err, io.EOF) { // an operator may have written a shorter file
 			return err
 		}
 	}
-	if bytes.Equal(onDisk, cached) {
+	if !disk.failed && bytes.Equal(onDisk, cached) {
 		return nil
 	}
 	return writeFileAtomic(l.fs, name, text)

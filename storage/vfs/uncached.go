@@ -17,12 +17,6 @@ func ReadUncachedAt(f File, p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-// Uncached is a view of a File whose ReadAt is ReadUncachedAt.
-type Uncached struct{ File }
-
-// ReadAt implements File.
-func (u Uncached) ReadAt(p []byte, off int64) (int, error) { return ReadUncachedAt(u.File, p, off) }
-
 func (f *boundedFile) ReadUncachedAt(p []byte, off int64) (int, error) {
 	f.disk.reads.Enter()
 	defer f.disk.reads.Leave()

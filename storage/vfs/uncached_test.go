@@ -29,7 +29,7 @@ func TestUncachedReadsAreLikeOtherReads(t *testing.T) {
 		for _, off := range []int64{0, 1, 4095, 4096, end - 101, end - 1, end, end + 5000} {
 			for _, size := range []int{1, 100, 4096, 4097, len(data)} {
 				got, want := make([]byte, size), make([]byte, size)
-				n, err := Uncached{f}.ReadAt(got, off)
+				n, err := ReadUncachedAt(f, got, off)
 				wantN, wantErr := f.ReadAt(want, off)
 				if n != wantN || err != wantErr || !bytes.Equal(got, want) {
 					t.Errorf("%s, %d bytes at %d: %d bytes and %v, want %d and %v", name, size, off, n, err, wantN, wantErr)
@@ -44,9 +44,10 @@ func TestUncachedReadsAreLikeOtherReads(t *testing.T) {
 
 func TestEachLossOfWrites(t *testing.T) {
 	for like, want := range map[Loss][3]string{
-		LikeXFS:   {"a\x00", "ab", "ab"},
-		LikeExt4:  {"a\x00", "a\x00", "ab"},
-		LikeBtrfs: {"ab", "ab", "ab"},
+		LikeXFS:       {"a\x00", "ab", "ab"},
+		LikeExt4:      {"a\x00", "a\x00", "ab"},
+		LikeNewerExt4: {"error", "a\x00", "ab"},
+		LikeBtrfs:     {"ab", "ab", "ab"},
 	} {
 		mem := NewMem()
 		f, err := NewFaulty(mem, FailNth(1, Fault{Err: syscall.EIO, LosesWrites: true, Like: like}, OpSync)).Create("/f")
@@ -66,8 +67,10 @@ func TestEachLossOfWrites(t *testing.T) {
 		}
 		onDisk := func() string { return string(mem.CrashClone(1).lookup("/f").data) }
 		read := make([]byte, 2)
-		_, err = ReadUncachedAt(f, read, 0)
-		err = errors.Join(err, store("b", 1))
+		if _, err := ReadUncachedAt(f, read, 0); err != nil {
+			read = []byte("error")
+		}
+		err = store("b", 1)
 		rewritten := onDisk()
 		err = errors.Join(err, f.Truncate(1), store("b", 1))
 		if got := [3]string{string(read), rewritten, onDisk()}; err != nil || got != want {

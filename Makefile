@@ -175,7 +175,9 @@ test-root: export GREGOR_TEST_FULL := 1
 test-root: build
 	@test "$$(id -u)" = 0 || { echo "make test-root needs root"; exit 1; }
 	$(GO) test -vet=off -count=1 -run '^TestPackage$$' ./internal/dist
-	@command -v mkfs.xfs > /dev/null || echo "The power of XFS is not cut, because this machine has no mkfs.xfs (xfsprogs)."
+	@command -v mkfs.xfs > /dev/null || echo "XFS gets no power cuts and no write errors, because this machine has no mkfs.xfs (xfsprogs)."
+	@command -v mkfs.btrfs > /dev/null || echo "btrfs gets no power cuts and no write errors, because this machine has no mkfs.btrfs (btrfs-progs)."
+	@test -e /dev/fuse || echo "No file system gets write errors, because this machine has no /dev/fuse."
 	GREGOR_BIN='$(CURDIR)/bin/gregor' $(GO) -C compat-tests test -vet=off -count=1 -v ./chaos/volume
 ifeq ($(wildcard /sys/fs/cgroup/cgroup.procs),)
 	@echo "TestSmallContainer is not repeated as root, because this machine has no control groups of version 2."

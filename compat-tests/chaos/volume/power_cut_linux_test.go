@@ -2,7 +2,9 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
@@ -17,33 +19,58 @@ import (
 
 // A broker with default settings loses power while it takes small records, which go through the journal, large ones, which are synced in
 // their segments, and transactions over two topics. The segments are small, so that cuts also meet rolls.
-func TestPowerCutsUnderLoad(t *testing.T) {
+func TestPowerCutsUnderLoad(t *testing.T) { onEachFileSystem(t, cutPowerUnderLoad) }
+
+func onEachFileSystem(t *testing.T, test func(t *testing.T, bin string, fs FileSystem)) {
 	if err := Supported(); err != nil {
 		t.Skip(err) // make test-root runs this test
 	}
 	bin, err := harness.BuildGregor(t.TempDir())
 	harness.Must(t, err)
-	for _, fs := range []FileSystem{Ext4, XFS} {
+	for _, fs := range []FileSystem{Ext4, XFS, Btrfs} {
 		t.Run(string(fs), func(t *testing.T) {
 			if _, err := exec.LookPath("mkfs." + string(fs)); err != nil {
 				t.Skip(err) // make test-root says so
 			}
-			cutPowerUnderLoad(t, bin, fs)
+			test(t, bin, fs)
 		})
 	}
 }
 
-func cutPowerUnderLoad(t *testing.T, bin string, fs FileSystem) {
-	home := t.TempDir()
-	disk, err := NewWith(fs, filepath.Join(home, "image"), filepath.Join(home, "data"), 2<<30)
+// newVolume mounts a volume at home/data.
+func newVolume(t *testing.T, fs FileSystem, home string, size int64) *Volume {
+	disk, err := NewWith(fs, filepath.Join(home, "image"), filepath.Join(home, "data"), size)
 	if err != nil {
 		t.Skip(err) // a container without loop devices, or a kernel without this file system
 	}
 	t.Cleanup(func() { harness.Must(t, disk.Close()) })
-	broker, err := harness.NewGregor(bin, home, "log.segment.bytes=4194304", "transaction.state.log.num.partitions=3")
+	return disk
+}
+
+// startBroker starts a single broker with its logs in home/data.
+func startBroker(t *testing.T, bin, home string, settings ...string) harness.Cluster {
+	broker, err := harness.NewGregor(bin, home, settings...)
 	harness.Must(t, err)
 	cluster := harness.Cluster{Nodes: []*harness.Broker{broker}}
 	cluster.StartFor(t)
+	return cluster
+}
+
+// cutPower cuts the power of a single broker, calls whileDown, and starts the broker again.
+func cutPower(t *testing.T, cluster harness.Cluster, disk *Volume, whileDown func()) {
+	broker := cluster.Nodes[0]
+	harness.Must(t, syscall.Kill(broker.Pid(), syscall.SIGSTOP)) // a machine without power acknowledges nothing
+	harness.Must(t, disk.Fail())
+	broker.Kill()
+	whileDown()
+	harness.Must(t, disk.Restore())
+	harness.Must(t, broker.Start())
+}
+
+func cutPowerUnderLoad(t *testing.T, bin string, fs FileSystem) {
+	home := t.TempDir()
+	disk := newVolume(t, fs, home, 2<<30)
+	cluster := startBroker(t, bin, home, "log.segment.bytes=4194304", "transaction.state.log.num.partitions=3")
 	topics := []string{"small", "large", "debit", "credit"}
 	for _, name := range topics {
 		harness.Must(t, cluster.CreateTopic(t.Context(), harness.Topic{Name: name, Partitions: 3, Replicas: 1}))
@@ -57,17 +84,14 @@ func cutPowerUnderLoad(t *testing.T, bin string, fs FileSystem) {
 		l.write("large", 100<<10, 50)
 		l.transfer(20)
 		l.busy.Wait()
-		harness.Must(t, syscall.Kill(broker.Pid(), syscall.SIGSTOP)) // a machine without power acknowledges nothing
-		harness.Must(t, disk.Fail())
-		broker.Kill()
-		stop()
-		l.clients.Wait()
-		harness.Must(t, disk.Restore())
-		harness.Must(t, broker.Start())
+		cutPower(t, cluster, disk, func() {
+			stop()
+			l.clients.Wait()
+		})
 		harness.Must(t, cluster.AwaitISR(t.Context(), topics...))
 	}
 	// A new epoch of the transactional id ends the transaction that the last cut has left open.
-	_, _, err = cluster.Client(t, kgo.TransactionalID("bank")).ProducerID(t.Context())
+	_, _, err := cluster.Client(t, kgo.TransactionalID("bank")).ProducerID(t.Context())
 	harness.Must(t, err)
 
 	records, err := cluster.Read(t.Context(), harness.ReadOptions{Committed: true}, topics...)
@@ -157,4 +181,27 @@ func (l *load) transfer(least int) {
 		}
 		return err
 	}, kgo.TransactionalID("bank"))
+}
+
+// The tests of power cuts prove nothing on a file system whose cut keeps all writes.
+func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
+	onEachFileSystem(t, func(t *testing.T, _ string, fs FileSystem) {
+		disk := newVolume(t, fs, t.TempDir(), 512<<20)
+		name := filepath.Join(disk.dir, "file")
+		f, err := os.Create(name)
+		harness.Must(t, err)
+		defer f.Close()
+		_, err = f.WriteString("kept")
+		harness.Must(t, errors.Join(err, f.Sync()))
+		_, err = f.WriteString(" and lost")
+		harness.Must(t, errors.Join(err, disk.Fail()))
+		if f.Sync() == nil {
+			t.Error("a sync succeeds without power")
+		}
+		f.Close()
+		harness.Must(t, disk.Restore())
+		if got, err := os.ReadFile(name); err != nil || string(got) != "kept" {
+			t.Errorf("the file has %q, %v", got, err)
+		}
+	})
 }

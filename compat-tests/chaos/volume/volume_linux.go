@@ -1,10 +1,11 @@
 // Package volume gives each broker a disk of its own that can become full and
-// that can fail: an ext4 or XFS file system in a file, mounted by a loop
-// device. It needs Linux and root.
+// that can fail: an ext4, XFS or btrfs file system in a file, mounted by a
+// loop device. It needs Linux and root.
 //
 // A disk that fails is shut down as ext4's own crash tests do it: from then on
 // every call on it is answered with EIO, and what was not synced to it is lost,
-// as when its power is cut. Restore makes it sound again.
+// as when its power is cut. Under btrfs, the loop device fails instead.
+// Restore makes the disk sound again.
 package volume
 
 import (
@@ -18,10 +19,13 @@ import (
 	"strings"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // Volume is one mounted file system. It is not for concurrent use.
 type Volume struct {
+	fs         FileSystem
 	image, dir string
 }
 
@@ -46,12 +50,13 @@ type FileSystem string
 
 // The file systems.
 const (
-	Ext4 FileSystem = "ext4"
-	XFS  FileSystem = "xfs"
+	Ext4  FileSystem = "ext4"
+	XFS   FileSystem = "xfs"
+	Btrfs FileSystem = "btrfs"
 )
 
 // Ext4 keeps nothing back for root, who runs the brokers here.
-var mkfsOptions = map[FileSystem][]string{Ext4: {"-q", "-F", "-m", "0"}, XFS: {"-q", "-f"}}
+var mkfsOptions = map[FileSystem][]string{Ext4: {"-q", "-F", "-m", "0"}, XFS: {"-q", "-f"}, Btrfs: {"-q", "-f"}}
 
 // New makes an ext4 volume of a size in bytes in the file image and mounts it at dir.
 func New(image, dir string, size int64) (*Volume, error) { return NewWith(Ext4, image, dir, size) }
@@ -65,18 +70,23 @@ func NewWith(fs FileSystem, image, dir string, size int64) (*Volume, error) {
 	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
 		return nil, err
 	}
-	if err := run("mkfs."+string(fs), slices.Concat(mkfsOptions[fs], []string{image})...); err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	v := &Volume{image: image, dir: dir}
-	if err := v.mount(); err != nil {
+	v := &Volume{fs: fs, image: image, dir: dir}
+	if err := v.format(); err != nil {
 		return nil, err
 	}
 	// Kafka takes every directory among its logs for a partition.
 	return v, os.RemoveAll(filepath.Join(dir, "lost+found"))
+}
+
+// format makes the file system in the image, and mounts it.
+func (v *Volume) format() error {
+	if err := run("mkfs."+string(v.fs), slices.Concat(mkfsOptions[v.fs], []string{v.image})...); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(v.dir, 0o755); err != nil {
+		return err
+	}
+	return v.mount()
 }
 
 func (v *Volume) mount() error { return run("mount", "-o", "loop", v.image, v.dir) }
@@ -123,7 +133,32 @@ const (
 
 // Fail breaks the disk: every call on it answers EIO, and what was not synced
 // is lost.
-func (v *Volume) Fail() error { return v.control(shutdown, withoutFlushing) }
+func (v *Volume) Fail() error {
+	if v.fs == Btrfs { // most kernels cannot shut btrfs down
+		return v.failDevice()
+	}
+	return v.control(shutdown, withoutFlushing)
+}
+
+// failDevice shrinks the volume's loop device to one block, so that it fails every request of the file system. Calls that only need the
+// page cache still succeed. The next mount gets a new device.
+func (v *Volume) failDevice() error {
+	name, err := exec.Command("losetup", "--noheadings", "--output", "NAME", "--associated", v.image).Output()
+	if err != nil {
+		return fmt.Errorf("the loop device of %s: %w", v.image, err)
+	}
+	device, err := os.Open(strings.TrimSpace(string(name)))
+	if err != nil {
+		return fmt.Errorf("the loop device of %s: %w", v.image, err)
+	}
+	defer device.Close()
+	status, err := unix.IoctlLoopGetStatus64(int(device.Fd()))
+	if err != nil {
+		return err
+	}
+	status.Sizelimit = 4096
+	return unix.IoctlLoopSetStatus64(int(device.Fd()), status)
+}
 
 // The requests that fsfreeze makes.
 const (
@@ -161,6 +196,13 @@ func (v *Volume) control(request uintptr, argument uint32) error {
 func (v *Volume) Restore() error {
 	if err := run("umount", v.dir); err != nil {
 		return err
+	}
+	// A mount namespace that was created meanwhile has a copy of the mount, which keeps the failed file system alive. The removal of the mount
+	// point ends those copies.
+	if os.Remove(v.dir) == nil {
+		if err := os.Mkdir(v.dir, 0o755); err != nil {
+			return err
+		}
 	}
 	return v.mount()
 }

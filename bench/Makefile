@@ -5,7 +5,7 @@ OUT ?= latest.md
 
 ## bench: gregor's default beside Kafka; the modelled disk needs root; about 18 minutes on two CPUs
 bench:
-	$(GO) run . -reps 3 -latency 2s -syscalls=false -out $(OUT) $(BENCHFLAGS)
+	$(GO) run . -reps 3 -size 256 -latency 2s -syscalls=false -out $(OUT) $(BENCHFLAGS)
 
 ## caching: gregor with write caching beside Kafka and the floor; about 45 minutes on two CPUs
 caching:

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -48,8 +47,7 @@ func (b *bench) writeFirst(on diskBroker, partitions int) (m sample, err error) 
 	if err != nil {
 		return m, err
 	}
-	alone := harness.Cluster{Nodes: []*harness.Broker{on.broker}}
-	if err := alone.CreateTopic(context.Background(), topic); err != nil {
+	if err := on.createLargeTopic(topic); err != nil {
 		return m, err
 	}
 	t := &traffic{s: on.subject}

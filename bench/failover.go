@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -19,12 +20,14 @@ type fault struct {
 	undo func(*harness.Broker) error
 	// controller says that the leader is the active controller too.
 	controller bool
+	// common says that the main report has the fault too. Each fault takes Kafka about 20 s.
+	common bool
 }
 
 var faults = []fault{
-	{name: "kill -9 of the leader", do: killed, undo: (*harness.Broker).Start},
+	{name: "kill -9 of the leader", do: killed, undo: (*harness.Broker).Start, common: true},
 	{name: "kill -9 of leader and controller in one", do: killed, undo: (*harness.Broker).Start, controller: true},
-	{name: "SIGSTOP of the leader", do: frozen, undo: rebooted},
+	{name: "SIGSTOP of the leader", do: frozen, undo: rebooted, common: true},
 	{name: "SIGSTOP of leader and controller in one", do: frozen, undo: rebooted, controller: true},
 	{name: "clean stop of the leader", do: (*harness.Broker).Stop, undo: (*harness.Broker).Start},
 }
@@ -62,6 +65,7 @@ const (
 func (b *bench) failover() error {
 	b.logf("scenario 15: failover, %d brokers", clusterNodes)
 	cs := b.clusters
+	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return b.tools.durable && !f.common })
 	const topic = "failover"
 	rows := map[string]map[string][]float64{}
 	for _, c := range cs {
@@ -71,7 +75,7 @@ func (b *bench) failover() error {
 		}
 	}
 	for rep := range b.fewReps() {
-		for _, f := range faults {
+		for _, f := range chosen {
 			for _, c := range cs {
 				if c.name == "kafka" && rep > 0 {
 					continue // a round takes Kafka over a minute, and its timers decide the results
@@ -85,9 +89,9 @@ func (b *bench) failover() error {
 			}
 		}
 	}
-	b.report.failovers(cs, rows)
+	b.report.failovers(cs, chosen, rows)
 	if b.kafka != nil {
-		for _, f := range faults {
+		for _, f := range chosen {
 			b.report.compare("the failover after a "+f.name, "%.0f ms", spreadOf(rows["gregor"][f.name]).median, spreadOf(rows["kafka"][f.name]).median)
 		}
 		b.report.note("Kafka is measured once for each fault. It notices a dead broker after `broker.session.timeout.ms`, which is 9 s.")

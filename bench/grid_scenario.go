@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gregor-broker/gregor/bench/grid"
@@ -104,7 +103,6 @@ func (g *gridRun) measureGroups(brokers int, groups []grid.Group) error {
 	g.logf("  brokers: %d; starting took %.0f s, and warming up %.0f s", brokers, started.Sub(began).Seconds(), time.Since(started).Seconds())
 	for _, group := range groups {
 		if failure := g.measureGroup(group, targets); failure != nil {
-			failure = fmt.Errorf("%s: %w", grid.Point{Load: group.Load, Disk: strings.Join(group.Disks, ",")}, failure)
 			g.logf("  FAILED: %s", failure)
 			err = errors.Join(err, failure)
 		}
@@ -112,26 +110,25 @@ func (g *gridRun) measureGroups(brokers int, groups []grid.Group) error {
 	return errors.Join(err, g.awaitRemovals())
 }
 
-func (g *gridRun) measureGroup(group grid.Group, targets []*gridTarget) error {
+// measureGroup gives each target its turn. If Kafka's turn fails, gregor is still measured.
+func (g *gridRun) measureGroup(group grid.Group, targets []*gridTarget) (failures error) {
 	var kafka *grid.Turn
 	if at := slices.IndexFunc(targets, (*gridTarget).isKafka); at >= 0 {
-		turn, _, err := g.takeTurn(targets[at], group.Load)
-		if err != nil {
-			return err
+		var turn grid.Turn
+		if turn, _, failures = g.takeTurn(targets[at], group.Load); failures == nil {
+			kafka = &turn
 		}
-		kafka = &turn
 	}
 	for _, t := range targets {
 		if t.isKafka() || !slices.Contains(group.Disks, t.disk) {
 			continue
 		}
 		turn, w, err := g.takeTurn(t, group.Load)
-		if err != nil {
-			return err
+		if failures = errors.Join(failures, err); err == nil {
+			g.results[t.name] = append(g.results[t.name], grid.Result{Point: grid.Point{Load: group.Load, Disk: t.disk}, W: w, Gregor: turn, Kafka: kafka})
 		}
-		g.results[t.name] = append(g.results[t.name], grid.Result{Point: grid.Point{Load: group.Load, Disk: t.disk}, W: w, Gregor: turn, Kafka: kafka})
 	}
-	return nil
+	return failures
 }
 
 func (g *gridRun) writeReport(origin string) {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/gregor-broker/gregor/bench/grid"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
@@ -132,14 +130,11 @@ func (t *gridTarget) createTopicFor(topic string, l grid.Load, bytes int64) erro
 	if t.isKafka() {
 		configs = append(configs, smallIndexes(bytes/int64(l.Partitions)))
 	}
-	return t.cluster.CreateTopic(context.Background(), harness.Topic{Name: topic, Partitions: int32(l.Partitions), Replicas: int16(l.Brokers), Configs: configs})
-}
-
-// smallIndexes returns a topic setting whose indexes suffice for twice the bytes of a partition, so that a full index causes no roll.
-// Kafka maps sparse index files, and the first entry in each makes the kernel read ahead. With 10 MiB each, that can stall Kafka for seconds.
-func smallIndexes(partitionBytes int64) string {
-	const entryBytes, interval, least, usual = 12, 4096, 4096, 10 << 20
-	return fmt.Sprint("segment.index.bytes=", min(least+2*entryBytes*partitionBytes/interval, usual))
+	wanted := harness.Topic{Name: topic, Partitions: int32(l.Partitions), Replicas: int16(l.Brokers), Configs: configs}
+	if l.Brokers == 1 {
+		return t.createLargeTopic(wanted)
+	}
+	return t.cluster.CreateTopic(context.Background(), wanted)
 }
 
 // diskWrites counts the writes of the disks so far, for each broker. It returns NaN if the machine's own disk does not count them.
@@ -188,16 +183,4 @@ func (g *gridRun) awaitRemovals() error {
 		}
 	}
 	return nil
-}
-
-func awaitRemoval(node *harness.Broker, topic string) error {
-	const limit = 2 * time.Minute
-	began := time.Now()
-	return await(node.Name+" to remove "+topic, func() (bool, error) {
-		left, err := filepath.Glob(filepath.Join(node.DataDir, topic+"-*"))
-		if len(left) > 0 && time.Since(began) > limit {
-			err = fmt.Errorf("%s still has %s %s after its deletion", node.Name, left[0], limit)
-		}
-		return len(left) == 0, err
-	})
 }

@@ -49,20 +49,21 @@ func (g *gridRun) takeTurn(t *gridTarget, l grid.Load) (turn grid.Turn, w float6
 		turn, err = g.offer(t, l, topic, readers, length)
 		return err
 	})
-	if err == nil {
-		g.logf("  %-8s %-52s delivered %.2f, p50 %.1f ms, p99 %.1f ms, CPU %.1f ms/MB, %.0f writes/MB; took %.0f s",
-			t.name, point, turn.Delivered, turn.P50, turn.P99, turn.CPU, turn.Writes, time.Since(began).Seconds())
+	if err != nil {
+		return turn, w, fmt.Errorf("%s at %s: %w", t.name, point, err)
 	}
-	return turn, w, err
+	g.logf("  %-8s %-52s delivered %.2f, p50 %.1f ms, p99 %.1f ms, CPU %.1f ms/MB, %.0f writes/MB; took %.0f s",
+		t.name, point, turn.Delivered, turn.P50, turn.P99, turn.CPU, turn.Writes, time.Since(began).Seconds())
+	return turn, w, nil
 }
 
 // withTopic calls f with a new topic, whose partitions have had their first write, and whose consumers wait for more.
 func (g *gridRun) withTopic(t *gridTarget, l grid.Load, bytes int64, f func(topic string, readers *tailGroup) error) (err error) {
 	topic := g.nextTopic("grid")
+	defer func() { err = errors.Join(err, g.delete(t, topic)) }() // a topic whose creation has timed out would burden the next turns
 	if err := t.createTopicFor(topic, l, bytes); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.delete(t, topic)) }()
 	if err := writeToEach(t.addr, topic, l.Partitions); err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (g *gridRun) offer(t *gridTarget, l grid.Load, topic string, readers *tailG
 	megabytesPerSecond := delivered * float64(l.RecordBytes) / 1e6
 	turn = grid.Turn{
 		Seconds: length.Seconds(), P50: m.p50, P99: m.p99,
-		Delivered:    delivered / float64(l.Records()),
+		Delivered:    l.Delivered(len(took), length),
 		Consumed:     float64(after.consumed-before.consumed) / counted.Seconds() / float64(l.Records()),
 		CPU:          1e3 * m.cpu.Seconds() / m.wall.Seconds() / megabytesPerSecond,
 		Writes:       (after.writes - before.writes) / counted.Seconds() / megabytesPerSecond,

@@ -32,6 +32,7 @@
 //	full.go       a broker with full segments, for the scenarios in full_*.go
 //	disk.go       a modelled disk (see disk/); durable*.go: its scenarios;
 //	              disk_probe.go: W, and other calls to any disk
+//	largetopics.go creating and removing thousands of partitions
 //	grid_*.go     measuring the grid, whose points, aims and plot are in grid/
 //	delay*.go     topics with a delay; share_retries.go: jobs that fail
 //	machine.go    CPU, memory, load; profile.go: CPU profiles of gregor
@@ -103,7 +104,7 @@ func parseFlags() (b *bench, opts options, err error) {
 		return err
 	})
 	flag.Uint64Var(&b.grid.seed, "seed", 0, "seed of the grid's drawn points (a new seed)")
-	flag.IntVar(&b.grid.draws, "draws", 3, "points that the grid draws beside its fixed points")
+	flag.IntVar(&b.grid.draws, "draws", 2, "points that the grid draws beside its fixed points")
 	flag.DurationVar(&b.grid.turn, "turn", 3*time.Second, "usual length of a turn in the grid; from 61s on, each turn includes a release of the journal")
 	flag.Func("binary", "binary of gregor to measure, like $GREGOR_BIN (a build of the tree)", func(path string) error {
 		path, err := filepath.Abs(path)

@@ -295,7 +295,7 @@ func (r *report) singleTxns(title string, order []string, rows map[string]*txns)
 	}
 }
 
-func (r *report) failovers(cs []*cluster, rows map[string]map[string][]float64) {
+func (r *report) failovers(cs []*cluster, faults []fault, rows map[string]map[string][]float64) {
 	fmt.Fprintf(&r.body, "\n## 15. Failover: longest time without an acknowledgement of acks=all, %d brokers, milliseconds\n\n| |", clusterNodes)
 	for _, f := range faults {
 		fmt.Fprintf(&r.body, " %s |", f.name)

@@ -3,6 +3,7 @@ package grid
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // Turn is what one broker, or one cluster, did with a load.
@@ -26,6 +27,13 @@ type Turn struct {
 
 // leastDelivered stands for the whole rate. A few batches fall on the other side of each end of a turn.
 const leastDelivered = 0.97
+
+// Delivered returns the acknowledged records as a part of those offered during a turn. One missing record does not count, because the last
+// record may be under way at the end, and a turn with large records has only a few dozen.
+func (l Load) Delivered(acknowledged int, length time.Duration) float64 {
+	n, offered := float64(acknowledged), float64(l.Records())*length.Seconds()
+	return max(n, min(n+1, offered)) / offered
+}
 
 // KeptUp reports whether the offered rate was delivered.
 func (t Turn) KeptUp() bool { return t.Delivered >= leastDelivered }

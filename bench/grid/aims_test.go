@@ -3,6 +3,7 @@ package grid
 import (
 	"math"
 	"testing"
+	"time"
 )
 
 // result meets all aims until it is changed. W is 1 ms.
@@ -42,6 +43,14 @@ func TestWorst(t *testing.T) {
 	} {
 		if got := result(t, c.spec, c.change).Worst(); got.Measure != c.want.Measure || math.Abs(got.Factor-c.want.Factor) > 1e-9 {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestDelivered(t *testing.T) {
+	for acknowledged, want := range map[int]float64{9: 0.5, 19: 1, 20: 1, 30: 1.5} {
+		if got := parseOne(t, "1MB/s,1p,100KB").Delivered(acknowledged, 2*time.Second); got != want {
+			t.Errorf("%d of 20 records are %g", acknowledged, got)
 		}
 	}
 }

@@ -16,9 +16,9 @@ const fixed = `
 	java,1MB/s,1p,100B,modelled,own
 	librdkafka,1MB/s,200p,100KB
 	franz-go,1MB/s,5000p,1KB
-	librdkafka,4MB/s,12p,100B
+	librdkafka,2MB/s,12p,100B
 	java,4MB/s,2000p,200B,61s
-	franz-go,10MB/s,200p,1KB,modelled,own
+	franz-go,10MB/s,200p,1KB
 	java,10MB/s,12p,1KB,segment=2MiB
 	librdkafka,20MB/s,50p,1KB
 	java,40MB/s,200p,1KB,modelled,own

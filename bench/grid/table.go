@@ -76,7 +76,7 @@ func (r Result) remarks() (remarks []string) {
 	case !r.Gregor.KeptUp():
 		remarks = append(remarks, "gregor did not take the rate")
 	}
-	if g := r.Gregor; g.Consumed < consumersBehind*g.Delivered {
+	if g := r.Gregor; g.Consumed < consumersBehind*min(g.Delivered, 1) {
 		remarks = append(remarks, fmt.Sprintf("gregor's consumers read only %.2f", g.Consumed))
 	}
 	k := r.Kafka
@@ -86,7 +86,7 @@ func (r Result) remarks() (remarks []string) {
 	if !k.KeptUp() {
 		remarks = append(remarks, "Kafka did not reach the rate, so no aim compares with Kafka")
 	}
-	if k.Consumed < consumersBehind*k.Delivered {
+	if k.Consumed < consumersBehind*min(k.Delivered, 1) {
 		remarks = append(remarks, fmt.Sprintf("Kafka's consumers read only %.2f", k.Consumed))
 	}
 	if k.Compiling > 0 {

@@ -25,7 +25,7 @@ func (b *bench) firstWrite() error {
 		}
 		trials = append(trials, trial{on.name, func() (sample, error) { return b.writeFirst(on, partitions) }})
 	}
-	rows, err := b.takeTurns(trials, b.slowReps())
+	rows, err := b.takeTurns(trials, 1) // creating and removing the topic takes far longer than the write
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ const PlotTitle = "gregor's default against its aims, with the worst point first
 
 // The width of the plot, the edges of the area between its axes, and the height of a point's row.
 const (
-	plotWidth           = 860
-	plotLeft, plotRight = 370, 840
+	plotWidth           = 900
+	plotLeft, plotRight = 410, 880
 	plotTop             = 60
 	rowHeight           = 20
 )

@@ -241,13 +241,15 @@ func degradeSeveralDisks(m *machine) func() {
 // breakDisk fails some or all operations in a log directory. That stays offline until the operator restarts the node.
 func breakDisk(m *machine) func() {
 	dir, rarity, cause := pick(m.s.LogDirs...), pick(1, 20), pick(syscall.EIO, syscall.ENOSPC)
+	like := pick(vfs.Losses...)
 	lift := m.disk.Inject(func(op vfs.Op) *vfs.Fault {
 		takesSpace := op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate || op.Kind == vfs.OpReserve
 		if m.life == nil || !strings.HasPrefix(op.Name, dir) || cause == syscall.ENOSPC && !takesSpace || !oneIn(rarity) {
 			return nil
 		}
 		m.life.broken, m.hadDiskErrors = true, true
-		return &vfs.Fault{Err: cause, Short: rand.N(60)}
+		// Release 0.9 trusts the page cache. COMPAT(0.9)
+		return &vfs.Fault{Err: cause, Short: rand.N(60), LosesWrites: formerRelease == nil, Like: like}
 	})
 	return func() {
 		lift()

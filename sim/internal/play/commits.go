@@ -137,6 +137,7 @@ func (m *machine) watchReplicas(l *life) {
 	if l.watched = manager == nil; l.watched {
 		return
 	}
+	defer m.planTrialCuts(l)()
 	watch := func(p *replication.Partition) {
 		if slices.ContainsFunc(l.replicas, func(r *watchedReplica) bool { return r.Partition == p }) {
 			return

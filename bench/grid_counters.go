@@ -39,8 +39,8 @@ func (t *gridTarget) count(topic string, p *realProducer, readers *tailGroup) (c
 		c.segments += len(segments)
 	}
 	for _, node := range t.cluster.Nodes {
-		for i := range 2 {
-			path := filepath.Join(node.DataDir, fmt.Sprint("gregor.journal.", i))
+		for _, name := range []string{"gregor.journal.a", "gregor.journal.b"} {
+			path := filepath.Join(node.DataDir, name)
 			if c.journals[path], err = firstPage(path); err != nil {
 				return c, err
 			}

@@ -6,7 +6,7 @@ import (
 	"unsafe"
 )
 
-// Page is the unit of WriteDurably. It suffices for direct I/O on all usual disks.
+// Page is the alignment of the position, the length and the memory of direct I/O. It suffices for all usual disks.
 const Page = 4096
 
 // Pages returns an empty buffer with a capacity of n bytes, whose address is a multiple of Page.

@@ -365,7 +365,7 @@ func (t *term) holdAll(ctx context.Context, name string, brokers []int32) error 
 
 func (t *term) bundleAll(ctx context.Context, name string, ready map[int32]stepResponse) map[int32]stepResponse {
 	// Without a previous restore point nothing is known to keep older bundles.
-	q := stepRequest{Step: stepBundle, Point: name, Floor: numberOf(name), stepAnnouncements: announcedInSteps}
+	q := stepRequest{Step: stepBundle, Point: name, Floor: numberOf(name)}
 	if t.previous != nil {
 		// The bundles from before a take-over are not verified.
 		q.Verified = max(t.o.Cluster.Image().Backup().OwnFrom, t.intactFrom.Load())

@@ -36,10 +36,9 @@ type buildOrder struct {
 	// SkipTo has the next offset of the partitions that have come further according to later restore points.
 	SkipTo  map[int32]int64           `json:"skipTo,omitempty"`
 	Missing []metadata.MissingOffsets `json:"missing,omitempty"`
-	// ForgetProducers ends the logs with markers that void the sequence numbers of the deleted topic's producers. Only a broker
-	// of release 0.8.0 leaves it out, if another broker has no bucket. COMPAT(0.8)
+	// ForgetProducers is always set. Without it, a broker of release 0.9 keeps the sequence numbers of the deleted topic's producers. COMPAT(0.9)
 	ForgetProducers bool `json:"forgetProducers,omitempty"`
-	// Commits has the producers of each partition whose open transaction is committed. It is set only together with ForgetProducers.
+	// Commits has the producers of each partition whose open transaction is committed.
 	Commits map[int32][]int64 `json:"commits,omitempty"`
 }
 
@@ -228,8 +227,9 @@ func (b *build) offer(order buildOrder) error {
 			err = b.draft.Append(protocol.AppendControlBatch(nil, b.marker(producer, outcome, order.LeaderEpoch, order.NowMs)))
 		}
 	}
+	// These markers void the sequence numbers of the deleted topic's producers.
 	for _, producer := range b.draft.Producers() {
-		if order.ForgetProducers && err == nil {
+		if err == nil {
 			marker := b.marker(producer, protocol.ControlAbort, order.LeaderEpoch, producer.LastTimestamp)
 			marker.ProducerEpoch, marker.CoordinatorEpoch = -1, -1
 			err = b.draft.Append(protocol.AppendControlBatch(nil, marker))

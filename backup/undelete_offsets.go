@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/coordinator/logstate"
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
@@ -52,13 +51,13 @@ func (s *Service) findGroupPositions(ctx context.Context, p *Point, order buildO
 	return g, nil
 }
 
-// adoptPositions goes on without the positions only if waiting cannot help, or if the request gives up what is missing.
+// adoptPositions goes on without the positions only if the request gives up what is missing.
 func (s *Service) adoptPositions(ctx context.Context, positions []logstate.Position, req UndeleteRequest, done *Undeleted) error {
 	if len(positions) == 0 {
 		return nil
 	}
 	err := s.o.Adopt(ctx, positions)
-	if err != nil && (req.SkipMissing || rpc.AllAre(err, rpc.ErrUnknownCall)) {
+	if err != nil && req.SkipMissing {
 		done.Missing = append(done.Missing, fmt.Sprintf("the offsets of some groups were not stored (%v): %s", err, resetLostOffsets))
 		return nil
 	}

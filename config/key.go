@@ -70,6 +70,9 @@ type Key struct {
 	// Tier is 1 for a key that has an effect. Other keys are accepted and described, but ignored: tier 2 is for
 	// features that are not implemented, 3 for Kafka's tiered storage plug-ins and threads, and 4 for keys that have no meaning in gregor.
 	Tier int
+	// Since is the first release that has the key, such as 9 for 0.9.0, or 0 for an earlier release. A cluster stores the key only
+	// while no node is older.
+	Since int
 	// Synonyms of a topic key are the broker keys that set its default, in order of precedence.
 	Synonyms []string
 	// Doc is the text that DescribeConfigs returns. For Kafka's keys it is Kafka's text.

@@ -33,6 +33,15 @@ type ConfigRules struct {
 	SchemasMinISR int
 	// IsOwnBrokerKey reports whether gregor has a broker key that Kafka lacks. If it is nil, there is no such key.
 	IsOwnBrokerKey func(key string) bool
+	// Since returns the first Release that has a key, or 0 for a key that all releases have.
+	Since func(t ConfigType, key string) int
+}
+
+func (rules ConfigRules) since(t ConfigType, key string) int {
+	if rules.Since == nil {
+		return 0
+	}
+	return rules.Since(t, key)
 }
 
 func (rules ConfigRules) checkChange(old, next map[string]string) error {
@@ -133,7 +142,7 @@ func alterConfig(img *Image, env *Env, a ConfigAlteration, d *ConfigDecision) {
 		r.fail(err, message)
 		return
 	}
-	if problem := img.newKeyProblem(a.Resource.Type, old, next); problem != "" {
+	if problem := img.newKeyProblem(env.Rules, a.Resource.Type, old, next); problem != "" {
 		r.fail(kerr.InvalidConfig, problem)
 		return
 	}

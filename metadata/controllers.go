@@ -71,7 +71,7 @@ func (e *editor) delControllerNode(key string) {
 // AwaitsRegistration reports whether a call of RegisterController at the active controller would change anything.
 func (i *Image) AwaitsRegistration(c ControllerNode) bool {
 	old := i.Controller(c.ID)
-	return i.ControllerID() >= 0 && (old == nil || old.Endpoint != c.Endpoint || old.Release != c.Release && i.storesReleases())
+	return i.ControllerID() >= 0 && (old == nil || old.Endpoint != c.Endpoint || old.Release != c.Release)
 }
 
 // RegisterController notes where a controller is reached, and which release it runs.

@@ -28,8 +28,7 @@ type controllerRecord struct {
 	Incarnation textID `json:"incarnation"`
 	Address     string `json:"address,omitempty"`
 	// Release is as in liveRecord.
-	Release int `json:"release,omitempty"`
-	controllerAnnouncements
+	Release   int       `json:"release,omitempty"`
 	ACLLimits ACLLimits `json:"aclLimits,omitzero"`
 	// DefaultReplicationFactor is that of Candidate.
 	DefaultReplicationFactor int16 `json:"defaultReplicationFactor,omitempty"`
@@ -164,7 +163,6 @@ type liveRecord struct {
 	// Release is that of the node. It is here because only the node itself writes this record: a controller drops the fields of a
 	// registration that it does not know.
 	Release int `json:"release,omitempty"`
-	brokerAnnouncements
 	// IgnoresGroups and ACLLimits are those of Liveness.
 	IgnoresGroups bool      `json:"ignoresGroups,omitempty"`
 	ACLLimits     ACLLimits `json:"aclLimits,omitzero"`

@@ -1,9 +1,7 @@
 package metadata_test
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -103,7 +101,7 @@ func TestEpochsOfShadows(t *testing.T) {
 	}
 }
 
-func TestMirrorIsReplacedOnlyIfAllBrokersKeepItsLogs(t *testing.T) {
+func TestReplacedMirrorOfAForwardingLinkKeepsItsLogs(t *testing.T) {
 	s := threeBrokers(t, "1")
 	s.link("1", metadata.GroupsByOffsets)
 	forwarding := *s.img.Link()
@@ -112,14 +110,9 @@ func TestMirrorIsReplacedOnlyIfAllBrokersKeepItsLogs(t *testing.T) {
 	s.all(plan)
 	id := newTestID(1)
 	s.shadow(metadata.SourceTopic{Name: "orders", ID: id, Epochs: []int32{0}, Replicas: 3})
-	for _, release := range []int{metadata.Release - 1, metadata.Release} {
-		live := metadata.Live(s.img, 3, metadata.Liveness{Incarnation: metadata.IncarnationOf(s.img, 3), Ready: true}, 0)
-		live.Value = bytes.Replace(live.Value, fmt.Append(nil, `"release":`, metadata.Release), fmt.Append(nil, `"release":`, release), 1)
-		s.commit([]metadata.Change{live})
-		s.shadow(metadata.SourceTopic{Name: "orders", ID: id, Gone: true, Replaced: true})
-		if want := release == metadata.Release; s.img.WasReplaced(id) != want || (s.img.Topic("orders") == nil) != want || s.img.WasDeleted(id) {
-			t.Errorf("with a broker of release %d, the topic is %+v", release, s.img.Topic("orders"))
-		}
+	s.shadow(metadata.SourceTopic{Name: "orders", ID: id, Gone: true, Replaced: true})
+	if !s.img.WasReplaced(id) || s.img.Topic("orders") != nil || s.img.WasDeleted(id) {
+		t.Errorf("the topic is %+v", s.img.Topic("orders"))
 	}
 }
 

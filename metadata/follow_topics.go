@@ -99,14 +99,12 @@ func SyncShadows(img *Image, env *Env, link string, topics []SourceTopic) []Topi
 // endMirror deletes a mirror topic only if the link allows deletions, because it may be the last copy of a topic that was
 // deleted by mistake. The moved applications of a link that forwards need the source's new topic, so the old logs become strays.
 func endMirror(img *Image, t *Topic, replaced bool) Plan {
-	// A running broker of release 0.8 would delete these logs. COMPAT(0.8)
-	keepsStrays := !slices.ContainsFunc(img.Brokers(), func(b *Broker) bool { return img.runsPreviousRelease(b.ID) })
 	switch {
 	case !img.IsShadow(t):
 		return Plan{}
 	case img.Link().Deletes:
 		return Plan{Commit: erasureOf(t)}
-	case replaced && img.Link().Forward && keepsStrays:
+	case replaced && img.Link().Forward:
 		return Plan{Commit: replacementOf(t)}
 	case t.Gone:
 		return Plan{}

@@ -11,7 +11,7 @@ const keySourceUsers = "follow_users"
 // sourceUsersRecord has sorted lists of the digests of ScramIDs.
 type sourceUsersRecord struct {
 	V int `json:"v"`
-	// Link is the link's id, because release 0.8 does not delete the key with the link. COMPAT(0.8)
+	// Link is the link's id, because the key of a link that release 0.8 has removed is still there. STORED(0.8)
 	Link    string   `json:"link"`
 	Present []string `json:"present,omitempty"`
 	Deleted []string `json:"deleted,omitempty"`

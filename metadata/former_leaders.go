@@ -13,11 +13,12 @@ func (next *Partition) noteFormerLeader(old *Partition, r rules) {
 	}
 	former := next.FormerLeaders
 	next.FormerLeaders = nil
-	if r.neverReportsSyncs(next.Leader) {
-		return
-	}
-	for _, id := range next.Replicas {
-		if id != next.Leader && (id == old.Leader || slices.Contains(former, id)) && !r.foreign(id, r.partition) {
+	for i, id := range next.Replicas {
+		switch {
+		case id == next.Leader || id != old.Leader && !slices.Contains(former, id) || r.foreign(id, r.partition):
+		case next.FormerLeaders == nil:
+			next.FormerLeaders = next.Replicas[i : i+1 : i+1] // saves an allocation for each partition of a failover
+		default:
 			next.FormerLeaders = append(next.FormerLeaders, id)
 		}
 	}

@@ -45,12 +45,12 @@ func AdoptMinISR(img *Image) []Change {
 	return changes
 }
 
-// lowestFileMinISR returns 0 unless every registered broker runs and announces the value of its file.
+// lowestFileMinISR returns 0 unless every registered broker runs.
 func (i *Image) lowestFileMinISR() (lowest int) {
 	for _, s := range i.regs {
 		switch {
 		case s.regRevision == 0:
-		case !s.alive() || s.live.FileMinISR == 0:
+		case !s.alive():
 			return 0
 		case lowest == 0 || s.live.FileMinISR < lowest:
 			lowest = s.live.FileMinISR

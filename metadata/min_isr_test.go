@@ -3,7 +3,7 @@ package metadata
 import "testing"
 
 func TestAdoptMinISR(t *testing.T) {
-	const down, olderRelease = -1, 0
+	const down = -1
 	for name, c := range map[string]struct {
 		withoutELR, unreplicated bool
 		former                   int
@@ -18,9 +18,9 @@ func TestAdoptMinISR(t *testing.T) {
 		"below the default":        {former: 1, dynamic: "3", files: [][2]int{{2, 2}}, want: "3"},
 		"a lowered default":        {former: 2, dynamic: "1", files: [][2]int{{2, down}, {2, 2}}, want: "1"},
 		"a corrected mistake":      {former: 22, dynamic: "1", files: [][2]int{{1, 1}, {2, 2}}, want: "2"},
-		"an upgrade":               {dynamic: "1", files: [][2]int{{2, olderRelease}, {2, 2}}, want: "1"},
+		"an upgrade":               {dynamic: "1", files: [][2]int{{2, down}, {2, 2}}, want: "1"},
 		"raised after an upgrade":  {dynamic: "1", files: [][2]int{{1, 1}, {2, 2}}, want: "2"},
-		"grown during the upgrade": {unreplicated: true, dynamic: "1", files: [][2]int{{olderRelease, 2}, {2, 2}}, want: "2"},
+		"grown during the upgrade": {unreplicated: true, dynamic: "1", files: [][2]int{{down, 2}, {2, 2}}, want: "2"},
 		"without ELR":              {withoutELR: true, former: 1, dynamic: "1", files: [][2]int{{2, 2}}, want: "1"},
 	} {
 		record, defaults := clusterRecord{FileMinISR: c.former}, map[string]string{minISRKey: c.dynamic}

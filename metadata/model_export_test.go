@@ -14,7 +14,7 @@ type Facts struct {
 	TimedOut bool
 	Drained  bool
 	Synced   bool
-	// NoFormerLeaders says that the leaders never report a sync, like those of release 0.8.0.
+	// NoFormerLeaders says that a replaced leader is forgotten at once, for the searches in which no leader reports a sync.
 	NoFormerLeaders bool
 	Tier            *Tier
 	Health          Health
@@ -28,8 +28,15 @@ func (f *Facts) rules() rules {
 		registered: among(f.Registered), active: among(f.Active), alive: among(f.Alive), lossy: among(f.Unclean),
 		foreign: func(id int32, _ PartitionID) bool { return slices.Contains(f.Foreign, id) },
 		minISR:  f.MinISR, common: true, ends: f.Ends, epochs: f.Epochs, tier: f.Tier, health: f.Health,
-		recoveryWait: func(int32, []int32) bool { return !f.TimedOut }, neverReportsSyncs: func(int32) bool { return f.NoFormerLeaders },
+		recoveryWait: func(int32, []int32) bool { return !f.TimedOut },
 	}
+}
+
+func (f *Facts) after(old, next *Partition) *Partition {
+	if f.NoFormerLeaders {
+		return next.withoutFormerLeaders(old, f.rules())
+	}
+	return next
 }
 
 // ServedEpoch is the epoch in which the broker of IsForeign has last served.
@@ -50,7 +57,7 @@ func IsForeign(r Registration, partition PartitionID) bool {
 func AheadOf(a, b LogEnd) bool { return a.aheadOf(b) }
 
 // Sweep is what the controller makes of a partition when brokers have changed.
-func (f *Facts) Sweep(p *Partition) *Partition { return p.reassess(f.rules()) }
+func (f *Facts) Sweep(p *Partition) *Partition { return f.after(p, p.reassess(f.rules())) }
 
 // AlterISR is what the controller makes of a leader's request.
 func (f *Facts) AlterISR(p *Partition, isr []int32) *Partition {
@@ -58,16 +65,16 @@ func (f *Facts) AlterISR(p *Partition, isr []int32) *Partition {
 	for _, id := range isr {
 		ch.NewISR = append(ch.NewISR, ISRMember{BrokerID: id})
 	}
-	return p.withISR(ch, f.rules())
+	return f.after(p, p.withISR(ch, f.rules()))
 }
 
 // Reassign begins a reassignment, or cancels it if there is no target.
 func (f *Facts) Reassign(p *Partition, target []int32) *Partition {
 	if target != nil {
-		return p.reassign(target, f.rules())
+		return f.after(p, p.reassign(target, f.rules()))
 	}
 	if next := p.cancelReassignment(f.rules(), &PartitionResult{}); next != nil {
-		return next
+		return f.after(p, next)
 	}
 	return p
 }

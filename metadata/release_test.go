@@ -23,19 +23,15 @@ func TestIncompatibleNodes(t *testing.T) {
 }
 
 func TestRecordsHaveWhatThePreviousReleaseReads(t *testing.T) {
-	for value, flags := range map[string][]string{
-		string(Live(Empty(), 1, Liveness{}, 0).Value):  {"release08", "aclParts", "follows", "tiers", "offers", "dropsEpochZero", "validatesSchemas"},
-		string(Candidate{}.Elect(Empty(), 0)[0].Value): {"release08", "takesOffers"},
-	} {
+	live := string(Live(Empty(), 1, Liveness{Retention: &Retention{Ms: 5}}, 0).Value)
+	for _, value := range []string{live, string(Candidate{}.Elect(Empty(), 0)[0].Value)} {
 		var fields map[string]any
 		if err := json.Unmarshal([]byte(value), &fields); err != nil || fields["release"] != float64(Release) {
 			t.Errorf("%s has no release: %v", value, err)
 		}
-		for _, flag := range flags {
-			if announced, _ := fields[flag].(bool); !announced {
-				t.Errorf("%s lacks %s", value, flag)
-			}
-		}
+	}
+	if !strings.Contains(live, `"retention":{"ms":5}`) { // COMPAT(0.9)
+		t.Errorf("%s lacks the retention", live)
 	}
 }
 
@@ -52,16 +48,10 @@ func TestControllerRegistersUntilItsReleaseIsStored(t *testing.T) {
 		return img
 	}
 	unnumbered := encode(controllerNodeRecord{V: 1, endpointRecord: endpointRecord(own.Endpoint)})
-	if under(controllerRecord{V: 1, ID: 1, controllerAnnouncements: announcedByControllers}, unnumbered).AwaitsRegistration(own) {
-		t.Error("the standby would ask a controller of 0.8.0 without end")
-	}
 	upgraded := controllerRecord{V: 1, ID: 1, Release: Release}
 	img := under(upgraded, unnumbered)
 	if got := img.Controller(own.ID).Release; got != 8 || !img.AwaitsRegistration(own) {
 		t.Fatalf("the release is %d, or the standby does not register again", got)
-	}
-	if _, plan := RegisterController(img, ControllerNode{ID: own.ID, Endpoint: own.Endpoint}); len(plan.Commit) > 0 {
-		t.Error("the registration of a standby of 0.8.0 is written twice")
 	}
 	_, plan := RegisterController(img, own)
 	if img = under(upgraded, plan.Commit[0].Value); img.Controller(own.ID).Release != Release || img.AwaitsRegistration(own) {
@@ -70,14 +60,17 @@ func TestControllerRegistersUntilItsReleaseIsStored(t *testing.T) {
 }
 
 func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
+	env := &Env{Rules: ConfigRules{Since: func(_ ConfigType, key string) int {
+		return map[string]int{"new": Release, "previous": Release - 1}[key]
+	}}}
 	for name, c := range map[string]struct {
 		broker, active, standby int
 		want                    string
 	}{
 		"all are upgraded": {Release, Release, Release, ""},
-		"a broker":         {8, Release, Release, "Upgrade node 1 first"},
-		"the controller":   {Release, 8, Release, "Upgrade node 2 first"},
-		"a standby":        {Release, Release, 0, "Upgrade node 3 first"},
+		"a broker":         {Release - 1, Release, Release, "Upgrade node 1 first"},
+		"the controller":   {Release, Release - 1, Release, "Upgrade node 2 first"},
+		"a standby":        {Release, Release, Release - 1, "Upgrade node 3 first, or unregister"},
 	} {
 		img, err := FromKVs([]KV{
 			{Key: liveKey(1), Value: encode(liveRecord{V: 1, Release: c.broker}), CreateRevision: 1, ModRevision: 1},
@@ -87,26 +80,22 @@ func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set := ConfigAlteration{Resource: allBrokers(), Ops: []ConfigOp{{Key: "log.write.caching", Value: new("false")}}}
-		if got := AlterConfigs(img, &Env{}, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (c.want == "") || !strings.Contains(got.Message, c.want) {
-			t.Errorf("%s: %+v", name, got)
+		for _, resource := range []ConfigResource{allBrokers(), {Type: ConfigGroup, Name: "g"}} {
+			for key, want := range map[string]string{"new": c.want, "previous": "", "old": ""} {
+				set := ConfigAlteration{Resource: resource, Ops: []ConfigOp{{Key: key, Value: new("")}}}
+				if got := AlterConfigs(img, env, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (want == "") || !strings.Contains(got.Message, want) {
+					t.Errorf("%s, %s of %v: %+v", name, key, resource, got)
+				}
+				if got := img.AwaitsUpgrade(env.Rules, resource.Type, key); got != (want != "") {
+					t.Errorf("%s, %s of %v: waits is %t", name, key, resource, got)
+				}
+			}
 		}
-		const mode = "share.release.backoff.mode"
-		set = ConfigAlteration{Resource: ConfigResource{Type: ConfigGroup, Name: "g"}, Ops: []ConfigOp{{Key: mode, Value: new("off")}}}
-		if got := AlterConfigs(img, &Env{}, []ConfigAlteration{set})[0].Result; (got.Err == nil) != (c.want == "") || !strings.Contains(got.Message, c.want) {
-			t.Errorf("%s, for a group: %+v", name, got)
-		}
-		if upgraded := c.want == ""; img.IsUpgraded() != upgraded || img.AwaitsUpgrade(ConfigGroup, mode) == upgraded || img.AwaitsUpgrade(ConfigGroup, "old") {
-			t.Errorf("%s: upgraded is %t", name, img.IsUpgraded())
-		}
-		if got := img.newKeyProblem(ConfigTopic, nil, map[string]string{"delivery.delay.ms": "1"}); (got == "") != (c.want == "") {
-			t.Errorf("%s, for a delay: %q", name, got)
-		}
-		caching := map[string]string{"write.caching": "true"}
-		if got := img.newKeyProblem(ConfigTopic, nil, caching); (got == "") != (c.want == "") {
+		configs := map[string]string{"new": "true", "old": "true"}
+		if got := img.newKeyProblem(env.Rules, ConfigTopic, nil, configs); (got == "") != (c.want == "") {
 			t.Errorf("%s, for a topic: %q", name, got)
 		}
-		if got := img.newKeyProblem(ConfigTopic, caching, caching) + img.newKeyProblem(ConfigTopic, caching, nil); got != "" {
+		if got := img.newKeyProblem(env.Rules, ConfigTopic, configs, configs) + img.newKeyProblem(env.Rules, ConfigTopic, configs, nil); got != "" {
 			t.Errorf("%s: the setting cannot be kept or deleted: %s", name, got)
 		}
 	}

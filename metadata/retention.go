@@ -22,7 +22,7 @@ func (r Retention) And(other Retention) Retention {
 // has come from Kafka or from an older release, and has not run since.
 func (i *Image) FileRetention(id int32) (_ Retention, known bool) {
 	if s := i.brokerState(id); s != nil {
-		return s.retention(i)
+		return s.retention()
 	}
 	return Retention{}, false
 }
@@ -30,7 +30,7 @@ func (i *Image) FileRetention(id int32) (_ Retention, known bool) {
 // ClusterRetention combines the files of all registered brokers. Dynamic defaults override it.
 func (i *Image) ClusterRetention() (all Retention, known bool) {
 	for _, s := range i.regs {
-		switch r, found := s.retention(i); {
+		switch r, found := s.retention(); {
 		case found && known:
 			all = all.And(r)
 		case found:
@@ -40,14 +40,8 @@ func (i *Image) ClusterRetention() (all Retention, known bool) {
 	return all, known
 }
 
-func (s *brokerState) retention(img *Image) (_ Retention, known bool) {
-	if s.regRevision == 0 {
-		return Retention{}, false
-	}
-	if r, known := s.announcedRetention(img); known {
-		return r, true
-	}
-	if s.reg.Retention == nil {
+func (s *brokerState) retention() (_ Retention, known bool) {
+	if s.regRevision == 0 || s.reg.Retention == nil {
 		return Retention{}, false
 	}
 	return *s.reg.Retention, true
@@ -65,7 +59,7 @@ func (i *Image) ShorterRetentions() (brokers int) {
 	_, timeIsDynamic := i.Config(allBrokers())["log.retention.ms"]
 	_, policyIsDynamic := i.Config(allBrokers())["log.cleanup.policy"]
 	for _, s := range i.regs {
-		r, known := s.retention(i)
+		r, known := s.retention()
 		if known && (!timeIsDynamic && r.Ms != all.Ms || !policyIsDynamic && (r.Delete != all.Delete || r.Compact != all.Compact)) {
 			brokers++
 		}

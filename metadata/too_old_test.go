@@ -16,7 +16,6 @@ func TestOldBrokerStaysFenced(t *testing.T) {
 		{nil, liveRecord{}, true},
 		{nil, liveRecord{Release: Release - 2}, true},
 		{nil, liveRecord{Release: Release - 1}, false},
-		{nil, liveRecord{brokerAnnouncements: announcedByBrokers}, false},
 	} {
 		c.live.Ready = true
 		img := imageOf(t, keyCluster, clusterRecord{Features: c.features}, regKey(1), regRecord{Fenced: true}, epochKey(1), epochRecord{}, liveKey(1), c.live)

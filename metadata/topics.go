@@ -93,7 +93,7 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(err, message)
 		return
 	}
-	if problem := img.newKeyProblem(ConfigTopic, nil, configs); problem != "" {
+	if problem := img.newKeyProblem(env.Rules, ConfigTopic, nil, configs); problem != "" {
 		r.fail(kerr.InvalidConfig, problem)
 		return
 	}

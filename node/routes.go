@@ -50,14 +50,9 @@ func (n *Node) handleAdminCall(ctx context.Context, who auth.Requester, call []b
 }
 
 func (n *Node) guards(v *config.Values) adminhttp.Guards {
-	listeners, _ := v.Listeners() // v is valid
-	var bound []string
-	for _, l := range listeners {
-		bound = append(bound, l.Address())
-	}
 	return adminhttp.Guards{
 		Gate: n.gate, ClusterID: func() string { return cmp.Or(n.image().ClusterID, n.clusterID) }, TLSRequired: n.requiresHTTPS(v), Log: n.log,
-		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker, Bound: bound},
+		Identity:             &adminhttp.Identity{Image: n.image, Incarnation: n.incarnation, Broker: n.quorum.broker},
 		MetricsLoginRequired: optionalBool(v, metricsLoginRequired), SuperUsers: adminhttp.SuperUsers(v.String("super.users")),
 		LocalTests: n.launcher != nil,
 	}

@@ -48,8 +48,7 @@ func shareSettings(v *config.Values, img *metadata.Image, id string) leader.Sett
 		ReadCommitted: own["share.isolation.level"] == "read_committed",
 		Reset:         leader.ResetLatest,
 	}
-	// Before the upgrade, no group can turn its backoff off. COMPAT(0.8)
-	if first, longest := v.ReleaseBackoff(own); first > 0 && img.IsUpgraded() {
+	if first, longest := v.ReleaseBackoff(own); first > 0 {
 		s.Backoff = func(deliveries int16) time.Duration {
 			return backoff.Doubled(first, longest, max(0, int(deliveries)-1))
 		}

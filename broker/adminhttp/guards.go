@@ -73,7 +73,7 @@ func (g Guards) ownClusterOnly(next http.Handler) http.Handler {
 		own := g.ClusterID()
 		w.Header().Set(admincall.ClusterHeader, own)
 		if g.Identity != nil && r.URL.Path == admincall.IdentityPath {
-			w.Header().Set(admincall.NodeHeader, g.Identity.header(r))
+			w.Header().Set(admincall.NodeHeader, g.Identity.header())
 		}
 		if meant := r.Header.Get(admincall.ClusterHeader); meant != "" && meant != own {
 			Refuse(w, http.StatusMisdirectedRequest, fmt.Errorf("the request is for the cluster %.64q, but this node belongs to %s", meant, own))

@@ -4,12 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"net"
 	"net/http"
-	"slices"
-	"strconv"
 
-	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/admincall"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -19,8 +15,6 @@ type Identity struct {
 	Image       func() *metadata.Image
 	Incarnation metadata.ID
 	Broker      bool
-	// Bound has the addresses in the listeners setting.
-	Bound []string
 }
 
 // processName is a hash, because anybody may read it, and nodes identify themselves by their incarnation.
@@ -30,28 +24,10 @@ func processName(incarnation metadata.ID) string {
 }
 
 // header is the value of admincall.NodeHeader.
-func (id *Identity) header(r *http.Request) string {
+func (id *Identity) header() string {
 	node := admincall.Node{Process: processName(id.Incarnation), ControllerOnly: !id.Broker}
-	if r.Header.Get(admincall.NodeHeader) != "" && Loopback(r.RemoteAddr) && !auth.Forwarded(r.Header) {
-		node.Addresses, node.Peers = id.addresses()
-	}
 	text, _ := json.Marshal(node) // strings always encode
 	return string(text)
-}
-
-// addresses of a drill never include those of its origin's brokers, because a restore has no registrations.
-func (id *Identity) addresses() (own, peers []string) {
-	own = slices.Clone(id.Bound)
-	for _, b := range id.Image().Brokers() {
-		for _, e := range b.Endpoints {
-			if address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))); b.Incarnation == id.Incarnation {
-				own = append(own, address)
-			} else {
-				peers = append(peers, address)
-			}
-		}
-	}
-	return own, peers
 }
 
 func (id *Identity) serveProcesses(w http.ResponseWriter, _ *http.Request) {

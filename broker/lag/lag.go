@@ -46,7 +46,7 @@ type Unread struct {
 	Waiting int64 `json:"waiting,omitempty"`
 	// Start is the log start offset. It is set only for EndOf.
 	Start int64 `json:"start,omitempty"`
-	// TopicID is set only for EndOf, and not by a leader of release 0.8. COMPAT(0.8)
+	// TopicID is set only for EndOf.
 	TopicID string `json:"topicId,omitempty"`
 	// Timestamp is that of the first record from the position on. It is nil if there is no record, and
 	// negative if the time is not known. In a topic with a delay, it is the time at which the record became due.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/metadata"
 )
 
 // The options of Kafka's tools are checked in cmd/cli/kafka.
@@ -50,6 +52,7 @@ func TestPromisedCommands(t *testing.T) {
 
 func TestPromisedSettings(t *testing.T) {
 	var facts []string
+	promised := released.Read(t, "settings")
 	for entity, keys := range map[string][]config.Key{
 		"broker": config.BrokerKeys(), "topic": config.TopicKeys(), "group": config.EntityKeys("group"), "client-metrics": config.EntityKeys("client-metrics"),
 	} {
@@ -65,7 +68,11 @@ func TestPromisedSettings(t *testing.T) {
 			if entity == "broker" && k.Mode == config.ClusterWide {
 				facts = append(facts, setting+" is dynamic for the cluster")
 			}
+			isStored := entity != "broker" || k.Mode != config.ReadOnly
+			if isStored && k.Own && k.Since != metadata.Release && !slices.Contains(promised.Lines, setting+" "+k.Type.String()) {
+				t.Errorf("the previous release lacks the %s setting %s: put 0.%d in its column since in config/tables", entity, k.Name, metadata.Release)
+			}
 		}
 	}
-	released.Read(t, "settings").Check(t, facts)
+	promised.Check(t, facts)
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// Only the file of node 1 keeps records for ever. The previous release does not store that in a registration, and its controller drops it
-// from the registrations of upgraded brokers.
+// Only the file of node 1 keeps records for ever. The nodes of both releases must know that, also while node 1 is down.
 func TestLongestRetentionDuringUpgradeAndRollback(t *testing.T) {
 	previous, current := world.Previous(t), world.Gregor(t)
 	c, err := harness.NewCluster(previous, home(t, "nodes"), 3, "schema.registry.address=")
@@ -46,5 +45,11 @@ func TestLongestRetentionDuringUpgradeAndRollback(t *testing.T) {
 		wantAtOdd("log.retention.ms=-1")
 	}
 	restart(t, c, odd, previous)
+	wantAtOdd("log.retention.ms=-1")
+
+	// The upgraded node 2 applies the longest retention, which no node may take for the retention of its file.
+	restart(t, c, second, current)
+	must(t, keeper.Configure("log.retention.hours=168"))
+	restart(t, c, keeper, previous)
 	wantAtOdd("log.retention.ms=null")
 }

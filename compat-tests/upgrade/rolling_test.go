@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// TestRollingUpgradeAndRollback guards what nodes of the previous release must hear from nodes of this one. Otherwise they suspend the ACLs
-// for groups, keep brokers fenced because of a link or a tiered topic, and reject settings.
+// TestRollingUpgradeAndRollback guards what nodes of the previous release must hear from nodes of this one. A group's DENY, a link, a tiered
+// topic, schema validation and topic rules must work at each step.
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	previous, current, provider := world.Previous(t), world.Gregor(t), startIssuer(t)
 	source, err := harness.NewCluster(previous, home(t, "source"), 1, "schema.registry.address=")
@@ -58,7 +58,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	}
 }
 
-// protect adds a rule with deny:shorten, which a broker of the previous release accepts only if all nodes announce that they enforce it.
+// protect adds a rule with deny:shorten.
 func protect(t *testing.T, at *harness.Broker, topic string) {
 	t.Helper()
 	out, err := run(limited(t), world.Previous(t), at, "topic protect "+topic)

@@ -47,6 +47,12 @@ func Rules(v *config.Values) metadata.ConfigRules {
 			k := config.BrokerKey(key)
 			return k != nil && k.Own
 		},
+		Since: func(t metadata.ConfigType, key string) int {
+			if k := configKey(t, key); k != nil {
+				return k.Since
+			}
+			return 0
+		},
 		IsList: func(t metadata.ConfigType, key string) bool {
 			k := configKey(t, key)
 			return k != nil && k.Type == config.TypeList

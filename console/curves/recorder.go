@@ -135,7 +135,7 @@ func (r *Recorder) set(key Key, value float64) {
 type Question struct {
 	Until          int64
 	Topics, Groups []string
-	// Sum asks for one series without a topic for each measure of traffic. Releases before 0.8.0 ignore it.
+	// Sum asks for one series without a topic for each measure of traffic.
 	Sum bool `json:"Sum,omitempty"`
 }
 

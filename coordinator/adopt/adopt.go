@@ -66,9 +66,7 @@ func New(o Options) *Adopter {
 // Adopt stores the positions where their groups have none, and replaces committed offsets in mirror topics. Committed offsets may come
 // before their topic, whereas a share group's topic must exist. The groups that a link holds are left out, because they follow the source.
 // It fails if Compare would find a committed offset in use.
-//
-// A coordinator of release 0.8.0 causes rpc.ErrUnknownCall, and the other positions are stored all the same. COMPAT(0.8)
-func (a *Adopter) Adopt(ctx context.Context, positions []logstate.Position) (unknownCall error) {
+func (a *Adopter) Adopt(ctx context.Context, positions []logstate.Position) error {
 	link := a.o.Image().Link()
 	var offsets, shares []logstate.Position
 	for _, p := range positions {
@@ -81,9 +79,7 @@ func (a *Adopter) Adopt(ctx context.Context, positions []logstate.Position) (unk
 		}
 	}
 	for some := range slices.Chunk(offsets, positionsAtOnce) {
-		if err := retry(ctx, some, a.storeOffsets); rpc.AllAre(err, rpc.ErrUnknownCall) {
-			unknownCall = fmt.Errorf("upgrade all brokers first: %w", err)
-		} else if err != nil {
+		if err := retry(ctx, some, a.storeOffsets); err != nil {
 			return err
 		}
 	}
@@ -92,7 +88,7 @@ func (a *Adopter) Adopt(ctx context.Context, positions []logstate.Position) (unk
 			return err
 		}
 	}
-	return unknownCall
+	return nil
 }
 
 func retry(ctx context.Context, positions []logstate.Position, store func(context.Context, []logstate.Position) error) error {
@@ -101,7 +97,7 @@ func retry(ctx context.Context, positions []logstate.Position, store func(contex
 	pause := backoff.Backoff{First: 10 * time.Millisecond, Longest: time.Second}
 	for {
 		err := store(ctx, positions)
-		if err == nil || errors.Is(err, errInUse) || rpc.AllAre(err, rpc.ErrUnknownCall) || pause.Wait(ctx) != nil {
+		if err == nil || errors.Is(err, errInUse) || pause.Wait(ctx) != nil {
 			return err
 		}
 	}

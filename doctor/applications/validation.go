@@ -16,8 +16,7 @@ import (
 type brokerIncidents struct {
 	Incidents []incident.Entry `json:"Incidents"`
 	Now       time.Time        `json:"Now"`
-	// Started is the zero time for a broker of release 0.8. COMPAT(0.8)
-	Started time.Time `json:"Started"`
+	Started   time.Time        `json:"Started"`
 }
 
 var validationCall = rpc.Define[string, brokerIncidents]("validationIncidents")

@@ -24,11 +24,6 @@ type Node struct {
 	// Process is different after each start.
 	Process        string `json:"process"`
 	ControllerOnly bool   `json:"controllerOnly,omitempty"`
-	// Addresses are those of the listeners, as advertised and as bound, and Peers are those that the other registered brokers
-	// advertise. Only clients on the node's machine get them, if their request has NodeHeader.
-	// Only the commands of release 0.8 ask for them. COMPAT(0.8)
-	Addresses []string `json:"addresses,omitempty"`
-	Peers     []string `json:"peers,omitempty"`
 }
 
 // Request is the RequestData of the Envelope.

@@ -41,8 +41,8 @@ type aclComparison struct {
 	GroupsClaims []string       `json:"GroupsClaims,omitempty"`
 	// UsersUnknown says that the source's SCRAM credentials were not listed in the last minute, or not since the last pause.
 	UsersUnknown bool `json:"UsersUnknown,omitempty"`
-	// Resumes is that of the link before the source was asked. A link coordinator of release 0.8 leaves it out. COMPAT(0.8)
-	Resumes *int `json:"Resumes,omitempty"`
+	// Resumes is that of the link before the source was asked.
+	Resumes int `json:"Resumes"`
 	// Revision is that of the metadata that was compared.
 	Revision int64 `json:"Revision"`
 	// Age stands for readAt between brokers, whose clocks may differ.
@@ -64,7 +64,7 @@ func (c *aclComparison) outdated(link *metadata.Link) string {
 	switch {
 	case c == nil:
 		return "The link has not compared the ACLs of both clusters yet"
-	case c.Resumes != nil && *c.Resumes != link.Resumes:
+	case c.Resumes != link.Resumes:
 		return "The link has not compared the ACLs of both clusters since its pause"
 	case time.Since(c.readAt) > aclsStaleAfter:
 		return "The copied ACLs may be out of date, because the source's ACLs were last read more than a minute ago"
@@ -168,7 +168,7 @@ func (d *linkCoordinator) publishACLs(link *metadata.Link, in *inspection, readA
 	img := d.o.Cluster.Image()
 	if c := compareACLs(img, link, in, img.ACLs().All()); c != nil {
 		c.Revision, c.readAt = img.ChangedAt(), readAt
-		c.Resumes, c.UsersUnknown = new(link.Resumes), !usersKnown
+		c.Resumes, c.UsersUnknown = link.Resumes, !usersKnown
 		d.comparedACLs.Store(c)
 	}
 }

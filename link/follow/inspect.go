@@ -150,7 +150,7 @@ func (s *Service) askGroupSettings(ctx context.Context, link *metadata.Link, fro
 		for key, c := range configs.Values {
 			switch r := (metadata.ConfigResource{Type: metadata.ConfigGroup, Name: name}); {
 			case c.Origin != source.OfGroup:
-			case rules.Validate(r, map[string]string{key: c.Value}, []string{key}) == nil && !img.AwaitsUpgrade(r.Type, key):
+			case rules.Validate(r, map[string]string{key: c.Value}, []string{key}) == nil && !img.AwaitsUpgrade(rules, r.Type, key):
 				groups[name][key] = c.Value
 			default:
 				rejected = append(rejected, key+" of "+name)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/coordinator/logstate"
-	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -39,9 +38,6 @@ func (d *linkCoordinator) reportOverlaps(ctx context.Context, link *metadata.Lin
 		return
 	}
 	inUse, replaced, err := d.o.CompareOffsets(ctx, d.sourcePositions(d.o.Cluster.Image()))
-	if rpc.AllAre(err, rpc.ErrUnknownCall) { // COMPAT(0.8)
-		err = fmt.Errorf("upgrade all brokers first: %w", err)
-	}
 	if err != nil {
 		f.obstacle("", "The offsets of groups cannot be compared with the source's: %v", err)
 	}
@@ -93,13 +89,10 @@ func (d *linkCoordinator) adoptOffsets(ctx context.Context, img *metadata.Image,
 		return errStop{errors.New(describeInUse(inUse))}
 	case len(inUse) > 0:
 		return errors.New(describeInUse(inUse))
-	case err == nil || rpc.AllAre(err, rpc.ErrUnknownCall): // COMPAT(0.8)
+	case err == nil:
 		err = d.o.Adopt(ctx, positions)
 	}
-	switch {
-	case link.Switch.Now && rpc.AllAre(err, rpc.ErrUnknownCall): // a failover cannot wait for an upgrade. COMPAT(0.8)
-		d.log.Warn().Err(err).Msg("the cutover leaves the offsets of some groups behind")
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("The offsets of groups cannot be stored: %w", err)
 	}
 	return nil

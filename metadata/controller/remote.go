@@ -147,8 +147,7 @@ func ask[A, R any](ctx context.Context, c *Controller, op operation[A, R], img *
 		return now.Revision < img.Revision || now.ControllerFence() == img.ControllerFence()
 	})
 	defer stop()
-	// With the flag, a controller of 0.8.0 reports success for whatever it does not find, before recognize can judge that. COMPAT(0.8)
-	resp, err := op.call.Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried && op.recognize == nil})
+	resp, err := op.call.Ask(ctx, c.calls, img.ControllerID(), opRequest{args, retried})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -190,7 +189,6 @@ func (c *Controller) handleCalls() {
 	appliedCall.Handle(c.calls, c.handleApplied)
 	decidingCall.Handle(c.calls, c.handleDeciding)
 	logEndsCall.Handle(c.calls, c.handleLogEnds)
-	c.handleCallsOfPreviousRelease()
 }
 
 func (d *definition[A, R]) handle(c *Controller) {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -20,9 +19,6 @@ func TestRemovalWhoseAnswerIsLost(t *testing.T) {
 	w, _ := threeBrokers(t, nil, func(o *Options) {
 		call := o.Call
 		o.Call = func(ctx context.Context, node int32, message []byte) ([]byte, error) {
-			if bytes.Contains(message, []byte(`"retried"`)) {
-				t.Errorf("a controller of 0.8.0 would report success for anything: %s", message)
-			}
 			answer, err := call(ctx, node, message)
 			if lose.Swap(false) {
 				return nil, errCut

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -18,8 +17,6 @@ var forwardCall = rpc.DefineAs[envelope, enveloped](rpc.Flat, CallName)
 
 type envelope struct {
 	Args *call `json:"args"`
-	// CheckedArgs is where a broker of release 0.8.0 puts a call that only ACLs of subjects allow. COMPAT(0.8)
-	CheckedArgs *call `json:"checkedArgs,omitempty"`
 	// Other replaces Args in a request to the leader of another partition than 0.
 	Other *partitionRequest `json:"other,omitempty"`
 }
@@ -45,8 +42,7 @@ func (s *calls) handleForwarded(ctx context.Context, m envelope) (enveloped, err
 		r, err := s.handlePartitionRequest(ctx, m.Other)
 		return enveloped{&r}, err
 	}
-	c := cmp.Or(m.Args, m.CheckedArgs)
-	if c == nil {
+	if m.Args == nil {
 		return enveloped{}, kerr.InvalidRequest
 	}
 	if leader, _ := s.Image().Topic(Topic).LeaderOf(0); leader != s.NodeID {
@@ -54,6 +50,6 @@ func (s *calls) handleForwarded(ctx context.Context, m envelope) (enveloped, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, kerr.RequestTimedOut)
 	defer cancel()
-	r, err := s.here(ctx, c)
+	r, err := s.here(ctx, m.Args)
 	return enveloped{&r}, err
 }

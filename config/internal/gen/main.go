@@ -6,7 +6,8 @@
 // and gregor-topic.tsv the keys that Kafka does not have, defaults.tsv the
 // defaults that differ, descriptions.tsv the descriptions that replace Kafka's where
 // Kafka's do not fit gregor, removed.tsv the keys that older configuration files still
-// contain. Run gen through go generate in package config.
+// contain. The column since has the first release with a key that a cluster can store,
+// such as 0.9. Run gen through go generate in package config.
 package main
 
 import (
@@ -153,6 +154,13 @@ func key(r map[string]string, own bool, defaults map[string]string) (string, err
 	}
 	if t := r["tier"]; t != "" {
 		fmt.Fprintf(&b, ", Tier: %s", t)
+	}
+	if s := r["since"]; s != "" {
+		release, err := strconv.ParseUint(strings.TrimPrefix(s, "0."), 10, 16)
+		if err != nil {
+			return "", fmt.Errorf("since %q is no release such as 0.9", s)
+		}
+		fmt.Fprintf(&b, ", Since: %d", release)
 	}
 	if s := r["synonyms"]; s != "" {
 		fmt.Fprintf(&b, ", Synonyms: %s", list(s))

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// A controller of 0.8.0 would reject every change of a group that has a setting which it does not know. COMPAT(0.8)
+// An older controller would reject every change of a group that has a setting which it does not know.
 func TestNewGroupSettingsAreCopiedAfterTheUpgrade(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		const old, backoff = "share.auto.offset.reset", "share.release.backoff.mode"

@@ -9,8 +9,6 @@ import (
 // Backoff is how long a released record waits: First after its first delivery, and twice as long after each further one, up to Longest.
 type Backoff struct {
 	First, Longest time.Duration
-	// MayBeOff is set for a cluster that is being upgraded.
-	MayBeOff bool
 }
 
 func (b Backoff) after(deliveries int16) time.Duration {
@@ -25,7 +23,7 @@ func (q *Queue) isEarly(d, earlier *Delivery) bool {
 		return false
 	}
 	early := d.Got.Before(earlier.Decided.Add(q.Backoff.after(earlier.Count)))
-	return excuse.Check("P29 released records wait").Unless("upgrade", early && q.Backoff.MayBeOff).Unless("new leader", early && !earlier.Led()).Fails(early)
+	return excuse.Check("P29 released records wait").Unless("new leader", early && !earlier.Led()).Fails(early)
 }
 
 // mayWait tells whether the backoff after a delivery may last at a time. The leader got an unconfirmed release within the lock.

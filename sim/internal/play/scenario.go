@@ -174,9 +174,9 @@ func (sc *scenario) loses(f fault) bool {
 	return f.loss == losesFiles || f.loss == losesUnsynced && !sc.bearsPowerCuts()
 }
 
-// commitsUnsynced tells whether a committed record may be on no disk at all. The former release always cached its writes.
+// commitsUnsynced tells whether a committed record may be on no disk at all.
 func (sc *scenario) commitsUnsynced() bool {
-	return !sc.Flush && (sc.WriteCaching || formerRelease != nil)
+	return !sc.Flush && sc.WriteCaching
 }
 
 // bearsPowerCuts tells whether power cuts must lose nothing, however they overlap with other faults.

@@ -109,11 +109,7 @@ func (g *shareGroup) prepare() []string {
 // longestBackoff lets records reach the limit within a seed.
 const longestBackoff = 6 * time.Second
 
-// backoffSettings has none for a cluster that is being upgraded, which rejects them.
 func (g *shareGroup) backoffSettings() []string {
-	if formerRelease != nil {
-		return nil
-	}
 	mode := "share.release.backoff.mode"
 	if g.BackoffMode != "" {
 		mode = setting(mode, g.BackoffMode)
@@ -123,12 +119,10 @@ func (g *shareGroup) backoffSettings() []string {
 
 func (g *shareGroup) backoff() judge.Backoff {
 	first := g.s.period("group.share.release.backoff.ms")
-	switch {
-	case formerRelease != nil:
-		return judge.Backoff{First: first, Longest: g.s.period("group.share.max.release.backoff.ms"), MayBeOff: true}
-	case g.BackoffMode == "off":
+	switch g.BackoffMode {
+	case "off":
 		return judge.Backoff{}
-	case g.BackoffMode == "fixed":
+	case "fixed":
 		return judge.Backoff{First: first, Longest: first}
 	}
 	return judge.Backoff{First: first, Longest: longestBackoff}

@@ -1,5 +1,6 @@
 // Command twin sends the same random sequences of requests to one gregor and one Apache Kafka, and compares the responses.
 // It shrinks each difference that accepted.txt does not list, prints the requests that lead to the difference, and fails.
+// With the profile txn, it first compares the responses of EndTxn in each state of a transaction.
 package main
 
 import (
@@ -62,7 +63,10 @@ func run(s *search, replay string) (err error) {
 	if replay != "" {
 		return s.pair.replay(replayed)
 	}
-	return s.run(ctx)
+	if slices.Contains(s.profiles, "txn") {
+		err = s.pair.compareEnds(ctx)
+	}
+	return errors.Join(err, s.run(ctx))
 }
 
 func (p *pair) replay(s sequence) (err error) {

@@ -46,6 +46,26 @@ func (c *Conn) Do(req kmsg.Request) (kmsg.Response, error) {
 	return c.Receive(req)
 }
 
+// DoAll sends the requests in one write, so that each follows its predecessor as closely as the broker allows.
+func (c *Conn) DoAll(reqs ...kmsg.Request) (all []kmsg.Response, _ error) {
+	var frames []byte
+	for i, req := range reqs {
+		frames = append(frames, frameOf(req, c.correlation+1+int32(i))...)
+	}
+	if err := c.write(frames); err != nil {
+		return nil, err
+	}
+	for _, req := range reqs {
+		c.correlation++
+		resp, err := c.Receive(req)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, resp)
+	}
+	return all, nil
+}
+
 // Receive reads the answer to the request that Send has sent last.
 func (c *Conn) Receive(req kmsg.Request) (kmsg.Response, error) {
 	body, err := c.read()
@@ -73,8 +93,11 @@ func (c *Conn) Receive(req kmsg.Request) (kmsg.Response, error) {
 // Send sends one request and does not wait for an answer.
 func (c *Conn) Send(req kmsg.Request) error {
 	c.correlation++
-	f := kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor-compat"))
-	return c.write(f.AppendRequest(nil, req, c.correlation))
+	return c.write(frameOf(req, c.correlation))
+}
+
+func frameOf(req kmsg.Request, correlation int32) []byte {
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("gregor-compat")).AppendRequest(nil, req, correlation)
 }
 
 // DoRaw sends a frame without its length and reads the answer's frame.

@@ -53,14 +53,14 @@ func TestInitNeedsAnIDAndATimeoutWithinTheLimit(t *testing.T) {
 	}
 }
 
-func TestEndTxnOfAnotherEpochIsFencedInEveryState(t *testing.T) {
+func TestEndTxnOfAnotherEpochIsFencedUnlessMarkersAreUnderWay(t *testing.T) {
 	w := newWorld(t)
 	p := w.begin("x", V2)
-	for _, step := range []func(){func() {}, func() { w.mustEnd("x", p, V2, true) }, w.completeAll} {
+	for i, step := range []func(){func() {}, func() { w.mustEnd("x", p, V2, true) }, w.completeAll} {
 		step()
 		for _, commit := range []bool{true, false} {
 			_, err := w.end("x", producer{p.id, p.epoch + 5}, V2, commit)
-			want(t, err, kerr.ProducerFenced)
+			want(t, err, []error{kerr.ProducerFenced, kerr.ConcurrentTransactions, kerr.ProducerFenced}[i])
 		}
 	}
 }

@@ -26,6 +26,8 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 		return overlay.Rules, nil
 	case "journal":
 		return overlay.Journal, nil
+	case "journal-slips":
+		return overlay.JournalSlips, nil
 	case "traps":
 		return overlay.Traps, nil
 	}

@@ -54,7 +54,9 @@ func main() {
 	flag.BoolVar(&o.zones, "zones", false, "every seed replicates between racks through a bucket; otherwise a sixth of them do")
 	flag.StringVar(&o.focus, "focus", "", "every seed plays one of the parts "+strings.Join(focuses, ", ")+"; otherwise each seed picks one")
 	flag.BoolVar(&o.reach, "reach", false, "list the branches of coordinator, metadata, replication and storage that no seed takes")
-	flag.StringVar(&o.plant, "plant", "", "measure how long it takes to find planted faults: seams (between the parts of 0.3.0), all (earlier ones of gregor), reported (of other brokers), rules (of the guarantees), journal, traps (with -follow), bucket (with -bucket), or names with commas")
+	flag.StringVar(&o.plant, "plant", "", "measure how long it takes to find planted faults: seams (between the parts of 0.3.0), "+
+		"all (earlier ones of gregor), reported (of other brokers), rules (of the guarantees), journal, journal-slips, "+
+		"traps (with -follow), bucket (with -bucket), or names with commas")
 	flag.StringVar(&o.keep, "keep", "", "a directory for the traces of seeds with findings")
 	flag.StringVar(&o.upgradeFrom, "upgrade-from", "", "a commit or tag: clusters begin with that release and are rolled to today's code")
 	flag.Parse()

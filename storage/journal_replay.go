@@ -10,7 +10,7 @@ import (
 )
 
 // replay finishes the load of the logs for which the journal has more records, and takes the journal out of use.
-func (j *journal) replay(s *journalSurvey, loaded []*Log) error {
+func (j *journal) replay(s *journalSummary, loaded []*Log) error {
 	short := map[noteKey][]*Log{} // an operator may have copied a log to another name
 	for _, l := range loaded {
 		if l.awaitsReplay != nil {
@@ -38,7 +38,7 @@ func (j *journal) replay(s *journalSurvey, loaded []*Log) error {
 
 // appendTo reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
 // retention.
-func (s *journalSurvey) appendTo(logs map[noteKey][]*Log) error {
+func (s *journalSummary) appendTo(logs map[noteKey][]*Log) error {
 	return s.eachEntry(func(n int, e journalEntry) error {
 		for _, l := range logs[e.key] {
 			if err := l.replayEntry(e, s.logs[e.key].truncationAfter(n)); err != nil {
@@ -114,7 +114,7 @@ func (l *Log) endReplay() error {
 }
 
 // takeOver prepares the files that the start has found for new rounds. The periodic task erases their records.
-func (j *journal) takeOver(s *journalSurvey) error {
+func (j *journal) takeOver(s *journalSummary) error {
 	erased := j.dir.clean && len(s.found) == 0 && !keepsPreviousReleaseOut(j.dir.fs, j.dir.path)
 	for i := range j.files {
 		if err := j.files[i].find(j.dir.fs, erased); err != nil {

@@ -566,14 +566,14 @@ func FuzzJournal(f *testing.F) {
 		if damaged || len(rounds) != 1 || !bytes.Equal(rounds[0], entries) {
 			t.Fatalf("a sealed round became %q, and damaged is %t", rounds, damaged)
 		}
-		all, survey := slices.Collect(journalEntries(entries)), journalSurvey{logs: map[noteKey]*surveyedLog{}}
+		all, summary := slices.Collect(journalEntries(entries)), journalSummary{logs: map[noteKey]*summarizedLog{}}
 		for n, e := range all {
-			survey.note(n, e)
+			summary.note(n, e)
 		}
 		ends := map[noteKey]int64{}
 		for n, e := range all {
 			for after, b := range e.batches() {
-				if b.LastOffset() >= survey.logs[e.key].truncationAfter(n) || after < 0 {
+				if b.LastOffset() >= summary.logs[e.key].truncationAfter(n) || after < 0 {
 					continue
 				}
 				if !b.ValidCRC() || b.BaseOffset() < after || after < ends[e.key] {

@@ -251,7 +251,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		noted[n.noteKey] = n
 	}
 	started := m.opts.Now()
-	journaled, err := d.journal.survey(m.opts.Log)
+	journaled, err := d.journal.summarize(m.opts.Log)
 	if err != nil {
 		return err
 	}

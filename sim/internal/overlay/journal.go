@@ -14,7 +14,7 @@ var Journal = []Fault{
 	}}},
 	{"file-is-released-without-a-flush", journalDoc, lostOnDisk, "", []edit{after("storage", "func (j *journal) syncLogs(journaled []journaledLog) error {", "return nil")}},
 	{"truncation-writes-no-entry", journalDoc, "^P20 journal", "", []edit{after("storage", "func (j *journal) hasRecordsFrom(key noteKey, offset int64) bool {", "return false")}},
-	{"journal-is-not-replayed", journalDoc, lostOnDisk, "", []edit{after("storage", "func (s *journalSurvey) appendTo(logs map[noteKey][]*Log) error {", "return nil")}},
+	{"journal-is-not-replayed", journalDoc, lostOnDisk, "", []edit{after("storage", "func (s *journalSummary) appendTo(logs map[noteKey][]*Log) error {", "return nil")}},
 	{"start-removes-journal-without-a-flush", journalDoc, lostOnDisk + "|^P3 lost-write", "", []edit{
 		{"storage/journal_replay.go", "return l.Flush()", "if PLANTED { return nil }; return l.Flush()"},
 	}},

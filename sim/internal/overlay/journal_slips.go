@@ -34,7 +34,7 @@ var JournalSlips = []Fault{
 		"if !j.lacksSpace() { return f.erase(j.fs, eraseFrom, j.stopped.Load) }",
 	)}},
 	// A log that has lost exactly one record in a power cut seems complete, and is not replayed.
-	{"survey-ends-at-the-last-offset", journalDoc, lostOrChanged, "", []edit{
-		{"storage/journal_survey.go", "l.end = b.LastOffset() + 1", "l.end = b.LastOffset() + 1; if PLANTED { l.end = b.LastOffset() }"},
+	{"summary-ends-at-the-last-offset", journalDoc, lostOrChanged, "", []edit{
+		{"storage/journal_summary.go", "l.end = b.LastOffset() + 1", "l.end = b.LastOffset() + 1; if PLANTED { l.end = b.LastOffset() }"},
 	}},
 }

@@ -102,32 +102,32 @@ func checkJournalFormat(found []foundJournalFile) error {
 	return nil
 }
 
-// journalSurvey is what a first reading of the journal has found. It keeps no records, so its size depends only on the number of logs and
+// journalSummary is what a first reading of the journal has found. It keeps no records, so its size depends only on the number of logs and
 // of truncations.
-type journalSurvey struct {
+type journalSummary struct {
 	fs    vfs.FS
 	found []foundJournalFile
 	// replayed are the files that count.
 	replayed []foundJournalFile
-	logs     map[noteKey]*surveyedLog
+	logs     map[noteKey]*summarizedLog
 	// damaged has the names of the files that have lost rounds.
 	damaged map[string]bool
 }
 
-type surveyedLog struct {
+type summarizedLog struct {
 	end int64
 	// truncations ascend in both fields. A truncation that a later one repeats or exceeds is left out.
-	truncations []surveyedTruncation
+	truncations []summarizedTruncation
 }
 
-// surveyedTruncation says that an entry replaces the records of all earlier entries from an offset on.
-type surveyedTruncation struct {
+// summarizedTruncation says that an entry replaces the records of all earlier entries from an offset on.
+type summarizedTruncation struct {
 	entry  int
 	offset int64
 }
 
-// survey reads the journal that a crash has left.
-func (j *journal) survey(log zerolog.Logger) (*journalSurvey, error) {
+// summarize reads the journal that a crash has left.
+func (j *journal) summarize(log zerolog.Logger) (*journalSummary, error) {
 	found, err := findJournalFiles(j.dir.fs, j.dir.path)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (j *journal) survey(log zerolog.Logger) (*journalSurvey, error) {
 	if err := checkJournalFormat(found); err != nil { // CheckFormats could not read the file
 		return nil, err
 	}
-	s := &journalSurvey{fs: j.dir.fs, found: found, logs: map[noteKey]*surveyedLog{}, damaged: map[string]bool{}}
+	s := &journalSummary{fs: j.dir.fs, found: found, logs: map[noteKey]*summarizedLog{}, damaged: map[string]bool{}}
 	for _, f := range found {
 		switch outdated := j.outdated || f.former != found[len(found)-1].former; {
 		case f.state == headerUnused:
@@ -160,7 +160,7 @@ func (j *journal) survey(log zerolog.Logger) (*journalSurvey, error) {
 }
 
 // eachEntry reads the entries in their order, and numbers them.
-func (s *journalSurvey) eachEntry(use func(n int, e journalEntry) error) error {
+func (s *journalSummary) eachEntry(use func(n int, e journalEntry) error) error {
 	n := 0
 	for _, f := range s.replayed {
 		err := s.readFile(f, func(round []byte) error {
@@ -179,7 +179,7 @@ func (s *journalSurvey) eachEntry(use func(n int, e journalEntry) error) error {
 	return nil
 }
 
-func (s *journalSurvey) readFile(f foundJournalFile, use func(round []byte) error) error {
+func (s *journalSummary) readFile(f foundJournalFile, use func(round []byte) error) error {
 	file, err := s.fs.Open(f.name)
 	if err != nil {
 		return err
@@ -192,17 +192,17 @@ func (s *journalSurvey) readFile(f foundJournalFile, use func(round []byte) erro
 	return err
 }
 
-func (s *journalSurvey) note(n int, e journalEntry) {
+func (s *journalSummary) note(n int, e journalEntry) {
 	l := s.logs[e.key]
 	if l == nil {
-		l = new(surveyedLog)
+		l = new(summarizedLog)
 		s.logs[e.key] = l
 	}
 	if e.offset < l.end {
 		for len(l.truncations) > 0 && l.truncations[len(l.truncations)-1].offset >= e.offset {
 			l.truncations = l.truncations[:len(l.truncations)-1]
 		}
-		l.end, l.truncations = e.offset, append(l.truncations, surveyedTruncation{n, e.offset})
+		l.end, l.truncations = e.offset, append(l.truncations, summarizedTruncation{n, e.offset})
 	}
 	for _, b := range e.batches() {
 		l.end = b.LastOffset() + 1
@@ -210,8 +210,8 @@ func (s *journalSurvey) note(n int, e journalEntry) {
 }
 
 // truncationAfter returns the offset from which later entries replace the records of an entry.
-func (l *surveyedLog) truncationAfter(entry int) int64 {
-	i, _ := slices.BinarySearchFunc(l.truncations, entry+1, func(t surveyedTruncation, entry int) int { return t.entry - entry })
+func (l *summarizedLog) truncationAfter(entry int) int64 {
+	i, _ := slices.BinarySearchFunc(l.truncations, entry+1, func(t summarizedTruncation, entry int) int { return t.entry - entry })
 	if i == len(l.truncations) {
 		return math.MaxInt64
 	}
@@ -219,9 +219,9 @@ func (l *surveyedLog) truncationAfter(entry int) int64 {
 }
 
 // endOf returns where a log ends according to the journal, or 0.
-func (s *journalSurvey) endOf(l *Log) int64 {
-	if surveyed := s.logs[l.noteKey()]; surveyed != nil {
-		return surveyed.end
+func (s *journalSummary) endOf(l *Log) int64 {
+	if summarized := s.logs[l.noteKey()]; summarized != nil {
+		return summarized.end
 	}
 	return 0
 }

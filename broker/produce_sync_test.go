@@ -34,18 +34,19 @@ func producedPartitions(resp kmsg.Response) (all []kmsg.ProduceResponseTopicPart
 
 // One fsync serves all partitions, and no high watermark passes a record before that fsync.
 func TestPartitionsOfARequestSyncTogether(t *testing.T) {
-	t.Run("acks=all", func(t *testing.T) { testSyncTogether(t, withoutCaching(), -1) })
-	t.Run("flush.messages", func(t *testing.T) { testSyncTogether(t, flushEachRecord(), 1) })
+	t.Run("acks=all", func(t *testing.T) { testSyncTogether(t, withoutCaching(), -1, 10) })
+	t.Run("a large request", func(t *testing.T) { testSyncTogether(t, withoutCaching(), -1, 50_000) })
+	t.Run("flush.messages", func(t *testing.T) { testSyncTogether(t, flushEachRecord(), 1, 10) })
 }
 
-func testSyncTogether(t *testing.T, configs map[string]*string, acks int16) {
+func testSyncTogether(t *testing.T, configs map[string]*string, acks int16, recordBytes int) {
 	const partitions = 8
 	disk := vfs.NewFaulty(vfs.OS{}, nil)
 	b := startBrokerOn(t, disk, nil)
 	id := b.createTopic("durable", partitions, configs)
 	req := produceRequest(9, acks)
 	for i := range int32(partitions) {
-		addRecords(req, "durable", id, i, records(protocol.BatchParams{}, 1, 10))
+		addRecords(req, "durable", id, i, records(protocol.BatchParams{}, 1, recordBytes))
 	}
 	c := b.dial()
 	c.ask(req) // the first append also syncs the log's other files

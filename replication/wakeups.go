@@ -14,6 +14,9 @@ const mostWakeups = 16
 // other news and at their deadlines. The same holds for the syncs, which share one write to the journal if they begin together.
 // The zero value is ready for use by one goroutine.
 type Wakeups struct {
+	// OnlySyncs wakes the fetches at once. That suits a request whose appends take longer than a fetch's round trip.
+	OnlySyncs bool
+
 	watchers []*Watcher
 	// unsynced is a log whose directory has requested syncs, or nil.
 	unsynced *storage.Log
@@ -45,7 +48,7 @@ func (u *Wakeups) flushSyncs() {
 
 // putOff reports whether Flush will wake w. A nil Wakeups puts nothing off.
 func (u *Wakeups) putOff(w *Watcher) bool {
-	if u == nil {
+	if u == nil || u.OnlySyncs {
 		return false
 	}
 	if slices.Contains(u.watchers, w) {

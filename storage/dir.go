@@ -67,6 +67,9 @@ type logDir struct {
 	// for that, so that a directory that hangs holds up no other.
 	changeMu sync.Mutex
 
+	// logsMade counts the logs that this process has made here. The names of the first logsNamed of them are durable.
+	logsMade, logsNamed atomic.Int64
+
 	logs int // in Manager.logs or being made. Guarded by Manager.mu
 	// freed are the logs that were taken out since the last sync of their renames began, or nil. Guarded by Manager.mu.
 	freed *freedNames

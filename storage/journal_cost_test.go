@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -39,13 +40,37 @@ func TestRollMakesNoSyncWaitForAFlush(t *testing.T) {
 }
 
 func TestNewLogSyncsOnlyItsNamesBeforeItUsesTheJournal(t *testing.T) {
-	r := newJournalRig(t, 2, 1<<20)
+	r := newJournalRig(t, 3, 1<<20)
 	r.appendAndSync(0)
 	r.recreate(1)
+	r.recreate(2)
 	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[data:1 gregor.journal.a:1 partition.metadata:1 t-1:1]" {
 		t.Errorf("the first sync: %s", got)
 	}
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(2) })); got != "map[gregor.journal.a:1 partition.metadata:1 t-2:1]" {
+		t.Errorf("the first sync of another new log: %s", got)
+	}
 	r.checkPowerCuts()
+	r.recreate(1)
+	r.appendAndSync(1)
+	r.checkPowerCuts()
+}
+
+func TestRollByTimeSyncsNothingInTheAppend(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	l, began := r.logs[0], time.Now()
+	appendAfter := func(d time.Duration) {
+		params := protocol.BatchParams{BaseTimestamp: began.Add(d).UnixMilli()}
+		_, err := l.AppendAsLeader(protocol.AppendBatch(nil, params, three()), AppendOptions{Version: 9, Now: began.Add(d)})
+		must(t, err)
+	}
+	longest := time.Duration(l.Config().SegmentMs) * time.Millisecond
+	appendAfter(0)
+	appendAfter(longest - spareLead/2)
+	r.m.AwaitIdle()
+	if got := r.countSyncs(func() { appendAfter(longest + time.Second) }); len(got) > 0 || l.Segments() != 2 {
+		t.Errorf("the append that leads to %d segments syncs %v", l.Segments(), got)
+	}
 }
 
 func TestRoundReadsOnlyLongerTailsBack(t *testing.T) {

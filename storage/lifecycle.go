@@ -169,6 +169,7 @@ func (m *Manager) makeLog(d *logDir, tp TopicPartition, id TopicID, cfg LogConfi
 		// What was made of it holds no record: a later attempt, or the next start, goes on from there.
 		return nil, d.failOpen(err)
 	}
+	l.madeAs = d.logsMade.Add(1)
 	return l, nil
 }
 

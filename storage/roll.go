@@ -80,9 +80,19 @@ func (l *Log) removeSpare() error {
 	return l.fs.Remove(sp.name)
 }
 
-// wantsSpare says whether the active segment is full enough for the next file to be made. Under mu.
+// spareLead is how long before a roll by time the next file is made. The partitions of a topic often reach segment.ms together, and a request
+// would otherwise wait for a sync of each one's directory.
+const spareLead = time.Minute
+
+// wantsSpare says whether the active segment is full enough or old enough for the next file to be made. Under mu.
 func (l *Log) wantsSpare(cfg *LogConfig) bool {
-	return l.spare == nil && l.tail.size > cfg.SegmentBytes/4*3
+	return l.spare == nil && (l.tail.size > cfg.SegmentBytes/4*3 || l.active.rollsSoon)
+}
+
+// noteAge is called with the greatest timestamp of an append. Under mu.
+func (l *Log) noteAge(timestamp int64, cfg *LogConfig) {
+	s, longest := l.active, cfg.maxSegmentMs()-l.jitterMs
+	s.rollsSoon = s.firstBatchTs >= 0 && timestamp-s.firstBatchTs > longest-min(longest/4, spareLead.Milliseconds())
 }
 
 // roll makes the spare the active segment, which begins at end. Under mu, with a spare.

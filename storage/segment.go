@@ -92,6 +92,7 @@ type segment struct {
 	firstBatchTs int64  // max timestamp of the first batch; -1: unknown or none
 	pendingName  string // not "": the log file still has this name instead of its own
 	unsynced     bool   // appended to since the last fsync
+	rollsSoon    bool   // the last append came shortly before segment.ms
 
 	// padded says that the log file is longer than what was appended, having been preallocated. Set before the segment is
 	// in service, cleared under Log.housekeepingMu.

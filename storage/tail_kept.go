@@ -29,13 +29,15 @@ func (l *Log) dropKept() {
 	l.kept = nil
 }
 
-// takeTail returns the unsynced tail, and the bytes with which its last segment ends. The caller frees them.
-func (l *Log) takeTail() (unsyncedTail, *keptBytes) {
+// takeTail returns the unsynced tail, and the bytes with which its last segment ends. The caller frees them. A new log keeps its bytes until
+// it can use the journal.
+func (l *Log) takeTail() (t unsyncedTail, kept *keptBytes) {
 	l.tailMu.Lock()
 	defer l.tailMu.Unlock()
-	kept := l.kept
-	l.kept = nil
-	return l.unsyncedTailLocked(), kept
+	if t = l.unsyncedTailLocked(); t.canBeJournaled() {
+		kept, l.kept = l.kept, nil
+	}
+	return t, kept
 }
 
 func (k *keptBytes) len() int {

@@ -15,11 +15,11 @@ const gridConsumers = 2
 // producer returns the process of a library, and starts it at its first use.
 func (g *gridRun) producer(client string) (*realProducer, error) {
 	if g.producers[client] == nil {
-		library := client
-		if client == grid.Java {
-			library = "Java"
+		start := func() (*realProducer, error) { return g.startProducer(client) }
+		if client == grid.Java { // it runs for long enough to be optimized, and could not offer the high rates otherwise
+			start = func() (*realProducer, error) { return startJavaProducerWith("-XX:TieredStopAtLevel=4") }
 		}
-		p, err := g.startProducer(library)
+		p, err := start()
 		if err != nil {
 			return nil, err
 		}

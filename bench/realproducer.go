@@ -37,13 +37,17 @@ func clientSource(name string) string {
 	return filepath.Join(filepath.Dir(harness.Root()), "bench", "clients", name)
 }
 
+// startJavaProducer leaves out the optimizing compiler, which would take CPU from the brokers for a minute.
 func startJavaProducer() (*realProducer, error) {
+	return startJavaProducerWith("-XX:TieredStopAtLevel=1")
+}
+
+func startJavaProducerWith(compiler string) (*realProducer, error) {
 	jars, err := harness.KafkaJars()
 	if err != nil {
 		return nil, err
 	}
-	// The optimizing compiler would take CPU from the brokers for a minute.
-	return startRealProducer("Java", "java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF",
+	return startRealProducer("Java", "java", "-Xmx512m", compiler, "-XX:+UseSerialGC", "-Dlog4j2.level=OFF",
 		"-cp", jars+"/*", clientSource("TimedProducer.java"))
 }
 

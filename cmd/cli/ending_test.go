@@ -18,13 +18,13 @@ func TestFlushWaitsForRejectedRecords(t *testing.T) {
 	dial := func(opts ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(append(opts, kgo.Dialer(refuse))...) }
 	for _, topic := range []string{"", strings.Repeat("x", 250)} {
 		synctest.Test(t, func(t *testing.T) {
-			p, err := NewProducer(Properties{}, topic, dial)
+			p, err := NewProducer(Properties{}, "", dial)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer p.Close()
 			var rejection error
-			p.Send(t.Context(), kgo.StringRecord("v"), func(_ *kgo.Record, err error) {
+			p.Send(t.Context(), &kgo.Record{Topic: topic}, func(_ *kgo.Record, err error) {
 				time.Sleep(time.Second) // a callback that is slower than Flush, in simulated time
 				rejection = err
 			})

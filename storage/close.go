@@ -36,11 +36,13 @@ func (m *Manager) Close(ctx context.Context) error {
 		}
 		marker.Directories = append(marker.Directories, d.id.String())
 	}
+	erasing, cancel := context.WithTimeout(ctx, longestJournalErasure)
+	defer cancel()
 	for _, d := range m.dirs {
 		if d.err() != nil {
 			err = errors.Join(err, d.err())
 		} else if !unfinished {
-			err = errors.Join(err, m.markClean(ctx, d, marker))
+			err = errors.Join(err, m.markClean(erasing, d, marker))
 		}
 	}
 	for _, l := range logs {
@@ -95,8 +97,8 @@ func closeLogs(ctx context.Context, logs []*Log) error {
 	return errors.Join(errs...)
 }
 
-func (m *Manager) markClean(ctx context.Context, d *logDir, marker cleanShutdown) error {
-	if err := d.journal.retire(ctx); err != nil {
+func (m *Manager) markClean(erasing context.Context, d *logDir, marker cleanShutdown) error {
+	if err := d.journal.retire(erasing); err != nil {
 		return err
 	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {

@@ -1,10 +1,13 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -176,4 +179,107 @@ func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
 	if end := m.Log(journalPartition(0)).LogEndOffset(); end != rounds || most == 0 || most > before+10<<20 {
 		t.Errorf("the replay of 40 MiB has recovered %d of %d records, and the heap has grown from %d to %d bytes", end, rounds, before, most)
 	}
+}
+
+func TestReplayOfAPurgedLogDoesNotRoll(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	for range 20 {
+		r.appendAndSync(0)
+	}
+	r.logs[0].SetHighWatermark(20)
+	must(t, errors.Join(r.logs[0].SetLogStartOffset(19), r.m.CheckpointLogStarts()))
+	m, err := openJournaled(r.withoutRecords(), 1<<20)
+	must(t, err)
+	defer m.unlock()
+	if l := m.Log(journalPartition(0)); l.Segments() != 1 || l.LogEndOffset() != 20 {
+		t.Errorf("the log has %d segments, and ends at %d", l.Segments(), l.LogEndOffset())
+	}
+}
+
+func TestReplayRollsASegmentThatHasNoRoom(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	for range 20 {
+		r.append(0, 1000)
+		must(t, r.trySync(0))
+	}
+	disk, cfg := r.withoutRecords(), DefaultLogConfig()
+	cfg.SegmentBytes = 5000
+	m, err := Open(Options{FS: disk, Dirs: []string{"data"}, NodeID: 1, Defaults: cfg})
+	must(t, err)
+	defer m.unlock()
+	if segments := m.Log(journalPartition(0)).Segments(); segments != 5 {
+		t.Errorf("the log has %d segments", segments)
+	}
+	must(t, r.checkDisk(disk.CrashClone(1)))
+}
+
+func TestReplayKeepsFewLogsOpen(t *testing.T) {
+	r := newJournalRig(t, 5, 1<<20)
+	r.appendAndSync(0, 1, 2, 3, 4)
+	r.appendAndSync(0, 1, 2, 3, 4)
+	disk := r.mem.KillClone()
+	for i := range r.logs {
+		must(t, writeFileAtomic(disk, fmt.Sprintf("data/t-%d/%s", i, fileName(0, logSuffix)), nil))
+	}
+	counted := &openSegmentCounter{FS: disk}
+	m, err := openJournaled(counted, 1<<20)
+	must(t, err)
+	m.unlock()
+	if most := counted.mostAtAWrite.Load(); most != 2 {
+		t.Errorf("the replay has had %d segments open", most)
+	}
+	must(t, r.checkDisk(disk.CrashClone(1)))
+}
+
+type openSegmentCounter struct {
+	vfs.FS
+	open, mostAtAWrite atomic.Int32
+}
+
+type countedSegment struct {
+	vfs.File
+	counter *openSegmentCounter
+}
+
+func (c *openSegmentCounter) Open(name string) (vfs.File, error) {
+	f, err := c.FS.Open(name)
+	if err != nil || !strings.HasSuffix(name, logSuffix) {
+		return f, err
+	}
+	c.open.Add(1)
+	return countedSegment{f, c}, nil
+}
+
+func (s countedSegment) WriteAt(p []byte, off int64) (int, error) {
+	s.counter.mostAtAWrite.Store(max(s.counter.mostAtAWrite.Load(), s.counter.open.Load()))
+	return s.File.WriteAt(p, off)
+}
+
+func (s countedSegment) Close() error {
+	s.counter.open.Add(-1)
+	return s.File.Close()
+}
+
+func TestShutdownRemovesAJournalThatItCannotEraseInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newJournalRig(t, 1, 16<<20)
+		for range 100 {
+			r.append(0, 50_000)
+			must(t, r.trySync(0))
+		}
+		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+			if op.Kind != vfs.OpWrite || !strings.Contains(op.Name, "gregor.journal") {
+				return nil
+			}
+			written := make(chan struct{})
+			time.AfterFunc(time.Second, func() { close(written) })
+			return &vfs.Fault{Until: written}
+		})
+		began := time.Now()
+		must(t, r.m.Close(t.Context()))
+		_, err := r.mem.Stat("data/" + cleanShutdownFile)
+		if took := time.Since(began); took > 3*time.Second || len(journalBytes(r.mem)) > 0 || err != nil {
+			t.Errorf("the shutdown took %v, and has left %d bytes of the journal; the marker: %v", took, len(journalBytes(r.mem)), err)
+		}
+	})
 }

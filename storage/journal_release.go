@@ -14,6 +14,8 @@ const (
 	// hurriedSyncsAtOnce applies once the current file is half full.
 	hurriedSyncsAtOnce   = 32
 	journalEraseInterval = time.Minute
+	// longestJournalErasure is for all directories at a shutdown, which must not run into the time limit of a service manager.
+	longestJournalErasure = 2 * time.Second
 )
 
 // leaveFullFile goes on with the other file, if that has been released. Under writing.

@@ -18,7 +18,10 @@ func (j *journal) replay(s *journalSummary, loaded []*Log) error {
 		}
 	}
 	if len(short) > 0 {
-		if err := s.appendTo(short); err != nil {
+		if err := s.appendTo(short); lacksSpace(err) {
+			return fmt.Errorf("%s has no space for the acknowledged records that only its journal has; free up to %d MiB there, or enlarge the "+
+				"volume, but do not delete the journal: %w", j.dir.path, s.bytes>>20+1, errors.Unwrap(noSpaceIn(err)))
+		} else if err != nil {
 			return err
 		}
 	}
@@ -39,14 +42,40 @@ func (j *journal) replay(s *journalSummary, loaded []*Log) error {
 // appendTo reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
 // retention.
 func (s *journalSummary) appendTo(logs map[noteKey][]*Log) error {
+	open := map[*Log]bool{}
 	return s.eachEntry(func(n int, e journalEntry) error {
 		for _, l := range logs[e.key] {
+			if !open[l] && len(open) >= l.thresholds.replayedAtOnce {
+				if err := closeReplayed(open); err != nil {
+					return err
+				}
+			}
+			open[l] = true
 			if err := l.replayEntry(e, s.logs[e.key].truncationAfter(n)); err != nil {
 				return fmt.Errorf("replay the journal into %s: %w", l.tp, err)
 			}
 		}
 		return nil
 	})
+}
+
+// closeReplayed frees descriptors, because this process may have a lower limit than the one that has crashed.
+func closeReplayed(open map[*Log]bool) error {
+	defer clear(open)
+	for l := range open {
+		if err := l.closeReplayedFiles(); err != nil {
+			return fmt.Errorf("replay the journal into %s: %w", l.tp, err)
+		}
+	}
+	return nil
+}
+
+func (l *Log) closeReplayedFiles() error {
+	if l.out == nil {
+		return nil
+	}
+	l.closeActive()
+	return l.closeLoadedFiles()
 }
 
 func (l *Log) replayEntry(e journalEntry, truncatedTo int64) error {
@@ -79,16 +108,16 @@ func (l *Log) replayBatch(b protocol.Batch) error {
 	return nil
 }
 
-// rollForReplay goes by the broker's settings, because those of the topic are not known yet.
+// rollForReplay rolls only a segment that has no room, because each roll takes a flush. It goes by the broker's settings, because those of
+// the topic are not known yet.
 func (l *Log) rollForReplay(b protocol.Batch) error {
 	l.housekeepingMu.Lock()
 	defer l.housekeepingMu.Unlock()
 	l.mu.Lock()
-	err := l.prepareActive()
-	due := err == nil && l.mustRoll(b, l.cfg.Load(), l.now())
+	due := l.lacksRoom(b, b.LastOffset(), l.cfg.Load())
 	l.mu.Unlock()
 	if !due {
-		return err
+		return nil
 	}
 	if _, err := l.forceRoll(l.LogEndOffset(), l.now()); err != nil {
 		return err
@@ -105,10 +134,9 @@ func (l *Log) endReplay() error {
 	l.awaitsReplay = nil
 	if st.replayed > 0 {
 		l.log.Info().Stringer("log", l.tp).Int("batches", st.replayed).Int64("log_end", l.tail.end).Msg("recovered records from the journal")
-		l.closeActive()
-		if err := l.closeLoadedFiles(); err != nil {
-			return err
-		}
+	}
+	if err := l.closeReplayedFiles(); err != nil {
+		return err
 	}
 	return l.finishLoad(*st)
 }

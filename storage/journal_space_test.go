@@ -1,8 +1,13 @@
 package storage
 
 import (
+	"fmt"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 func TestJournalTakesATenthOfItsVolumeAnd512MiBAtMost(t *testing.T) {
@@ -46,4 +51,20 @@ func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
 		t.Errorf("the journal has grown again: %+v", space)
 	}
 	must(t, r.checkDisk(r.mem.CrashClone(1)))
+}
+
+func TestReplayWithoutSpaceSaysWhatToDo(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	r.appendAndSync(0)
+	disk := r.withoutRecords()
+	_, err := openJournaled(vfs.NewFaulty(disk, func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix) {
+			return &vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}), 1<<20)
+	if text := fmt.Sprint(err); !strings.Contains(text, "free up to 1 MiB") || strings.Contains(text, "delete topics") {
+		t.Errorf("the start ends with %v", err)
+	}
+	must(t, r.checkDisk(disk))
 }

@@ -110,6 +110,8 @@ type journalSummary struct {
 	// replayed are the files that count.
 	replayed []foundJournalFile
 	logs     map[noteKey]*summarizedLog
+	// bytes is the size of all batches.
+	bytes int64
 	// damaged has the names of the files that have lost rounds.
 	damaged map[string]bool
 }
@@ -193,6 +195,7 @@ func (s *journalSummary) readFile(f foundJournalFile, use func(round []byte) err
 }
 
 func (s *journalSummary) note(n int, e journalEntry) {
+	s.bytes += int64(len(e.records))
 	l := s.logs[e.key]
 	if l == nil {
 		l = new(summarizedLog)

@@ -39,7 +39,7 @@ func journalPartition(i int) TopicPartition { return TopicPartition{Topic: "t", 
 
 func openJournaled(fs vfs.FS, fileBytes int64, dirs ...string) (*Manager, error) {
 	limits := defaultThresholds()
-	limits.journalFileBytes, limits.journaledTail = fileBytes, longestJournaledTail
+	limits.journalFileBytes, limits.journaledTail, limits.replayedAtOnce = fileBytes, longestJournaledTail, 2
 	return Open(Options{FS: fs, Dirs: append([]string{"data"}, dirs...), NodeID: 1, thresholds: limits})
 }
 

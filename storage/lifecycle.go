@@ -35,6 +35,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			strayName:          func() string { return m.strayName(d, tp) },
 			strayMade:          func(stray string) { m.noteStray(d, path.Base(stray)) },
 
+			volatile:              m.volatile,
 			producerExpirationMs:  &m.producerExpirationMs,
 			openFilesBlockRenames: m.opts.openFilesBlockRenames,
 			producerGate:          m.opts.ProducerGate,

@@ -28,6 +28,7 @@ type Manager struct {
 	opts        Options
 	files       vfs.FS // as it was given, with bounds; Options.FS has more patience
 	retryingFS  *vfs.Patient
+	volatile    bool // see env.volatile
 	dirs        []*logDir
 	cache       *segmentCache
 	inflater    *inflater
@@ -82,6 +83,7 @@ func Open(opts Options) (*Manager, error) {
 		moves: map[TopicPartition]*Move{}, preferred: map[TopicPartition]string{}, leftovers: map[TopicPartition][]string{},
 		strays: map[TopicPartition][]strayLog{},
 	}
+	_, m.volatile = opts.FS.(vfs.Volatile)
 	m.SetSpaceLimits(opts.Space)
 	watched := &spaceFS{FS: opts.FS}
 	for _, dir := range opts.Dirs {

@@ -361,7 +361,7 @@ func tinyThresholds(seed uint64) thresholds {
 	return thresholds{
 		keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3),
 		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200), journalFileBytes: (2 + rng.Int64N(6)) * journalPage,
-		journaledTail: 100 << rng.IntN(10),
+		journaledTail: 100 << rng.IntN(10), replayedAtOnce: 1,
 	}
 }
 

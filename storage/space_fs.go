@@ -21,9 +21,11 @@ type noSpaceError struct{ error }
 
 func (e *noSpaceError) Unwrap() error { return e.error }
 
-func lacksSpace(err error) bool {
-	var e *noSpaceError
-	return errors.As(err, &e)
+func lacksSpace(err error) bool { return noSpaceIn(err) != nil }
+
+func noSpaceIn(err error) (e *noSpaceError) {
+	errors.As(err, &e)
+	return e
 }
 
 // of returns the innermost log directory that has a name, or nil.

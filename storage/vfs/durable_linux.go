@@ -18,12 +18,18 @@ func (f *osFile) WriteDurably(p []byte, off int64) error {
 		if err != nil {
 			return err
 		}
-		f.durable = &osFile{File: file, fd: file.Fd()}
-		_, _ = unix.FcntlInt(f.durable.fd, unix.F_SETFL, unix.O_DIRECT|unix.O_NOATIME) // the writes are as durable without it
+		f.durable = &durableFile{osFile: osFile{File: file, fd: file.Fd()}}
+		_, err = unix.FcntlInt(f.durable.fd, unix.F_SETFL, unix.O_DIRECT) // the writes are as durable without it
+		f.durable.direct = err == nil
 	}
 	for len(p) > 0 {
 		switch n, errno := blockingPwrite(f.durable.fd, &p[0], len(p), off); {
 		case errno == unix.EINTR:
+		case errno == unix.EINVAL && f.durable.direct: // the disk's sectors are larger than a page
+			if _, err := unix.FcntlInt(f.durable.fd, unix.F_SETFL, 0); err != nil {
+				return &fs.PathError{Op: "fcntl", Path: f.Name(), Err: err}
+			}
+			f.durable.direct = false
 		case errno != 0:
 			return &fs.PathError{Op: "write", Path: f.Name(), Err: errno}
 		case n == 0:

@@ -26,3 +26,18 @@ func TestDurableWritesAreReadBack(t *testing.T) {
 		}
 	}
 }
+
+// A disk with sectors above a page rejects direct writes as every disk rejects this one.
+func TestDurableWriteThatCannotBeDirect(t *testing.T) {
+	f, err := OS{}.Create(t.TempDir() + "/file")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := WriteDurably(f, []byte("odd"), 1); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(io.NewSectionReader(f, 0, Page)); err != nil || string(got) != "\x00odd" {
+		t.Errorf("the file has %q: %v", got, err)
+	}
+}

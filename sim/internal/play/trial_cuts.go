@@ -19,25 +19,25 @@ import (
 // logs of that copy. The cluster does not notice.
 
 // trialCutPause bounds the cost of a machine's trial cuts.
-const trialCutPause = 3 * time.Second
+const trialCutPause = 400 * time.Millisecond
 
 // planTrialCuts has trial cuts follow some of the disk's operations until the life ends, above all those that rename, truncate or remove.
 func (m *machine) planTrialCuts(l *life) (end func()) {
 	var next time.Time
 	return m.disk.Inject(func(op vfs.Op) *vfs.Fault {
-		chance := 0
-		switch isSegment := strings.HasSuffix(op.Name, ".log") || strings.HasSuffix(op.Name, ".next"); {
-		case isSegment && (op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove), op.Kind == vfs.OpRemove && strings.Contains(op.Name, "gregor.journal"):
-			chance = 50
-		case isSegment && (op.Kind == vfs.OpRename || op.Kind == vfs.OpSync), op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, "partition.metadata"):
-			chance = 3
-		case op.Kind == vfs.OpSync && strings.Contains(op.Name, "gregor.journal"):
-			chance = 1
+		isSegment, isJournal := strings.HasSuffix(op.Name, ".log") || strings.HasSuffix(op.Name, ".next"), strings.Contains(op.Name, "gregor.journal")
+		cuts := 0
+		switch {
+		case isSegment && op.Kind == vfs.OpTruncate: // rare, so it does not wait for the pause
+			cuts = 6
+		case time.Now().Before(next):
+		case (isSegment || isJournal) && (op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename) && oneIn(2),
+			op.Kind == vfs.OpSync && (isSegment || strings.HasSuffix(op.Name, "partition.metadata")) && oneIn(4),
+			op.Kind == vfs.OpSync && isJournal && oneIn(20):
+			cuts, next = 1+rand.N(2), time.Now().Add(trialCutPause)
 		}
-		// A truncation is rare, and does not wait for the pause.
-		if chance > 0 && (op.Kind == vfs.OpTruncate || time.Now().After(next)) && inPercent(chance) {
-			next = time.Now().Add(trialCutPause)
-			time.AfterFunc(world.UpTo(pick[time.Duration](1, 5, 50)*m.disk.Latency+time.Millisecond), func() {
+		for range cuts {
+			time.AfterFunc(world.UpTo(pick[time.Duration](1, 3, 10, 50)*m.disk.Latency+time.Millisecond), func() {
 				if m.life == l && !m.hadDiskErrors {
 					m.cutOnTrial()
 				}
@@ -63,6 +63,9 @@ func (m *machine) cutOnTrial() {
 		if r := m.replicaOf(h); r != nil && r.log.Load().Err() == nil && !r.log.Load().Closed() {
 			log := r.log.Load()
 			synced := syncedOffsets{log.RecoveryPoint(), log.Durable()}
+			if synced.durable > log.LogEndOffset() {
+				m.s.failf("P20 not on disk: %v takes %v for durable up to %d, but it ends at %d", m, h, synced.durable, log.LogEndOffset())
+			}
 			promised = append(promised, promisedLog{h, log.TopicPartition(), log.LogStartOffset(), m.batchesOn(m.disk.Files, h), synced})
 		}
 	}

@@ -28,8 +28,6 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 		return overlay.Journal, nil
 	case "journal-slips":
 		return overlay.JournalSlips, nil
-	case "more-journal-slips":
-		return overlay.MoreJournalSlips, nil
 	case "traps":
 		return overlay.Traps, nil
 	}

@@ -56,7 +56,7 @@ func main() {
 	flag.BoolVar(&o.reach, "reach", false, "list the branches of coordinator, metadata, replication and storage that no seed takes")
 	flag.StringVar(&o.plant, "plant", "", "measure how long it takes to find planted faults: seams (between the parts of 0.3.0), "+
 		"all (earlier ones of gregor), reported (of other brokers), rules (of the guarantees), journal, journal-slips, "+
-		"more-journal-slips, traps (with -follow), bucket (with -bucket), or names with commas")
+		"traps (with -follow), bucket (with -bucket), or names with commas")
 	flag.StringVar(&o.keep, "keep", "", "a directory for the traces of seeds with findings")
 	flag.StringVar(&o.upgradeFrom, "upgrade-from", "", "a commit or tag: clusters begin with that release and are rolled to today's code")
 	flag.Parse()

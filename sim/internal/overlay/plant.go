@@ -27,7 +27,7 @@ type Fault struct {
 
 // All lists the faults that can be planted.
 func All() []Fault {
-	return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket, Rules, Journal, JournalSlips, MoreJournalSlips)
+	return slices.Concat(Faults, Reported, Traps, Seams, Coordinators, Bucket, Rules, Journal, JournalSlips)
 }
 
 // Explains tells whether the fault can cause a finding.

@@ -34,8 +34,9 @@ func (p *producer) probeMemory(to *partition) {
 	if len(recent) == 0 || p.id < 0 || p.s.forgetsProducers() || !p.s.upgraded() || to.topic.kind != plain && to.topic.kind != compacted {
 		return
 	}
-	if to.topic.kind == compacted {
-		recent = recent[len(recent)-1:] // the cleaner keeps a producer's last batch
+	// The cleaner keeps a producer's last batch. So does the snapshot with which a new replica of a tiered topic begins.
+	if to.topic.kind == compacted || to.topic.tiered {
+		recent = recent[len(recent)-1:]
 	}
 	if oneIn(2) {
 		_, _ = p.sendAll([]batch{pick(recent...)}, acksAll) // the judge knows its offset

@@ -19,16 +19,14 @@ func (l *Log) writeBack(s *segment, hurry func() bool) error {
 	} else if synced.seg != nil && synced.seg.base > s.base {
 		return nil
 	}
-	for ; from+writeBackPiece <= s.size.Load() && !hurry() && !l.Closed(); from += writeBackPiece {
+	// A segment that is gone or cannot be opened is left to its fsync.
+	for usable := true; usable && from+writeBackPiece <= s.size.Load() && !hurry() && !l.Closed(); from += writeBackPiece {
 		var failure error
 		l.dir.writingBack <- struct{}{}
-		unusable := s.use(func(h *handle) error { failure = h.writeBack(from, writeBackPiece); return nil })
+		usable = s.use(func(h *handle) error { failure = h.writeBack(from, writeBackPiece); return nil }) == nil
 		<-l.dir.writingBack
 		if failure != nil {
 			return l.dir.fail(failure)
-		}
-		if unusable != nil {
-			break // the segment is gone, or its fsync will fail to open it too
 		}
 	}
 	return nil

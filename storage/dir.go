@@ -69,6 +69,8 @@ type logDir struct {
 
 	// logsMade counts the logs that this process has made here. The names of the first logsNamed of them are durable.
 	logsMade, logsNamed atomic.Int64
+	// logsSeen is logsMade at the last call of syncNewLogs, and logsPrepared when that last had work. Both belong to that task.
+	logsSeen, logsPrepared int64
 
 	logs int // in Manager.logs or being made. Guarded by Manager.mu
 	// freed are the logs that were taken out since the last sync of their renames began, or nil. Guarded by Manager.mu.

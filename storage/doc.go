@@ -23,7 +23,7 @@
 //	a log directory    dir*.go identity.go formats.go process.go stamp*.go probe.go; space*.go for a full disk
 //	segments           log.go segment*.go roll.go flush.go handle.go hardlink.go
 //	writes             check.go check_cost.go inflate.go validate a batch, and append.go writes it
-//	syncs              durable.go syncer.go tail*.go make records durable, the short tails through journal*.go; writeback.go
+//	syncs              durable*.go syncer.go tail*.go make records durable, the short tails through journal*.go; writeback.go
 //	reads              read*.go slice.go lookup.go; index*.go seek.go scan.go find a position
 //	producers          producers.go snapshot*.go; for transactions verify.go txnindex.go aborted.go open_transactions.go
 //	stored offsets     checkpoint.go epochs.go logstart.go startnotes.go savedoffsets.go atomicfile.go

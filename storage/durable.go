@@ -82,38 +82,6 @@ func (l *Log) syncInSegment(t unsyncedTail) error {
 	return nil
 }
 
-// syncNewLog makes only the topic id and the names of a new log durable, which is all that a replay needs to find the log. So its first
-// records can go to the journal. If it returns false, the log needs a flush.
-func (l *Log) syncNewLog() bool {
-	l.housekeepingMu.Lock()
-	defer l.housekeepingMu.Unlock()
-	l.mu.Lock()
-	begin, err := l.positionInActive(0), l.usable()
-	l.mu.Unlock()
-	isNew := begin.seg != nil && begin.size == 0 && l.Durable() == 0 && l.unsyncedTail().truncations == 0
-	if err != nil || !isNew || l.removed.Load() {
-		return false
-	}
-	if err = l.syncNewID(); err == nil {
-		err = l.syncDirs()
-	}
-	if err != nil {
-		_ = l.dir.failOpen(err)
-		return false
-	}
-	l.noteFlushed(begin)
-	return true
-}
-
-// syncNames flushes all but the active segment of a log that was never flushed, which is usually a follower's. If the replica becomes the
-// leader, its first sync then needs no flush, and the partitions of a failed broker do not all wait for one.
-// Under housekeepingMu.
-func (l *Log) syncNames() {
-	if l.parentUnsynced && !l.cfg.Load().WriteCaching && l.LogEndOffset() > 0 && l.inService() == nil {
-		_ = l.flush(false) // an error has taken the directory offline, or the next round tries again
-	}
-}
-
 // catchUpRecoveryPoint writes the leader epochs, which is all that the records that were synced in their segment lack of a flush.
 // Under housekeepingMu.
 func (l *Log) catchUpRecoveryPoint() error {

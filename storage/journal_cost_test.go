@@ -59,6 +59,21 @@ func TestNewLogSyncsOnlyItsNamesBeforeItUsesTheJournal(t *testing.T) {
 	r.checkPowerCuts()
 }
 
+func TestNewLogsAreSyncedBeforeTheirFirstWrite(t *testing.T) {
+	r := newJournalRig(t, 3, 1<<20)
+	r.appendAndSync(0)
+	r.recreate(1)
+	r.recreate(2)
+	if got := r.countSyncs(func() { r.m.syncNewLogs(r.m.dirs[0], time.Now()) }); len(got) > 0 {
+		t.Errorf("while logs are being made: %v", got)
+	}
+	r.m.Tick(time.Now())
+	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1, 2) })); got != "map[gregor.journal.a:1]" {
+		t.Errorf("the first sync: %s", got)
+	}
+	r.checkPowerCuts()
+}
+
 func TestRollByTimeSyncsNothingInTheAppend(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
 	l, began := r.logs[0], time.Now()

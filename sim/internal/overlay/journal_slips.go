@@ -14,7 +14,7 @@ var JournalSlips = []Fault{
 	}},
 	// A power cut before the log's first flush takes its topic id, so the replay finds no log for the entries.
 	{"new-log-syncs-only-its-names", journalDoc, lostOrChanged, "", []edit{
-		{"storage/durable.go", "if err = l.syncNewID(); err == nil {", "if !PLANTED { err = l.syncNewID() }; if err == nil {"},
+		{"storage/durable_names.go", "if err = l.syncNewID(); err == nil {", "if !PLANTED { err = l.syncNewID() }; if err == nil {"},
 	}},
 	// If a sync in the segment has covered a part of the kept bytes, the entry gets that part instead of the tail, which no replay restores.
 	{"round-takes-the-first-kept-bytes", journalDoc, lostOrChanged, "", []edit{{

@@ -3,7 +3,7 @@ OUT ?= latest.md
 
 .PHONY: bench caching bucket zones production latency quick test
 
-## bench: gregor's default beside Kafka; the modelled disk needs root; about 18 minutes on two CPUs
+## bench: gregor's default beside Kafka; the modelled disk needs root; about 20 minutes on two CPUs
 bench:
 	$(GO) run . -reps 3 -size 256 -latency 2s -syscalls=false -out $(OUT) $(BENCHFLAGS)
 

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"errors"
+	"path"
 	"slices"
 	"time"
 )
@@ -14,12 +16,12 @@ func (l *Log) syncNewLog() bool {
 	l.housekeepingMu.Lock()
 	defer l.housekeepingMu.Unlock()
 	l.mu.Lock()
-	begin, err := l.positionInActive(0), l.usable()
+	begin, isNew := l.beginOfNewLog()
 	l.mu.Unlock()
-	isNew := begin.seg != nil && begin.size == 0 && l.Durable() == 0 && l.unsyncedTail().truncations == 0
-	if err != nil || !isNew || l.removed.Load() {
+	if !isNew {
 		return false
 	}
+	var err error
 	if err = l.syncNewID(); err == nil {
 		err = l.syncDirs()
 	}
@@ -31,6 +33,43 @@ func (l *Log) syncNewLog() bool {
 	return true
 }
 
+// beginOfNewLog returns false if the log was ever rolled, truncated or synced, or is out of service. Under mu.
+func (l *Log) beginOfNewLog() (begin position, isNew bool) {
+	begin = l.positionInActive(0)
+	return begin, l.usable() == nil && !l.removed.Load() && begin.seg != nil && begin.size == 0 && l.Durable() == 0 && l.unsyncedTail().truncations == 0
+}
+
+// syncNewLogInBackground is syncNewLog for a log that this process has made with a topic id. It holds no lock while it waits for the disk,
+// and waits for no lock, so a disk that hangs blocks nothing more because of it. The log's first sync does what it leaves undone.
+func (l *Log) syncNewLogInBackground() {
+	err := syncPath(l.files, path.Join(l.path, partitionMetaFile))
+	if err == nil {
+		err = l.files.SyncDir(l.path)
+	}
+	if err == nil {
+		err = l.syncOwnName()
+	}
+	if err != nil {
+		if !errors.Is(err, errNotExist) { // the log has been deleted
+			_ = l.dir.failOpen(err)
+		}
+		return
+	}
+	if !l.housekeepingMu.TryLock() {
+		return
+	}
+	defer l.housekeepingMu.Unlock()
+	if !l.mu.TryLock() {
+		return
+	}
+	begin, isNew := l.beginOfNewLog()
+	l.mu.Unlock()
+	if isNew {
+		l.idUnsynced = false
+		l.noteFlushed(begin)
+	}
+}
+
 // syncNames flushes all but the active segment of a log that was never flushed, which is usually a follower's. If the replica becomes the
 // leader, its first sync then needs no flush, and the partitions of a failed broker do not all wait for one.
 // Under housekeepingMu.
@@ -40,22 +79,22 @@ func (l *Log) syncNames() {
 	}
 }
 
-// syncNewLogs is the periodic task that calls syncNewLog for the logs that this process has made. It waits until no log was made for one
-// period, because its syncs would slow the creation of the others.
+// syncNewLogs is the periodic task that calls syncNewLogInBackground for the logs that this process has made. It waits until no log was made for one
+// period, because its syncs would slow the creation of the others. On Windows, its open files would keep a log from being deleted.
 func (m *Manager) syncNewLogs(d *logDir, _ time.Time) {
 	made, before := d.logsMade.Load(), d.logsSeen
-	if d.logsSeen = made; made != before || made == d.logsPrepared {
+	if d.logsSeen = made; made != before || made == d.logsPrepared || m.opts.openFilesBlockRenames {
 		return
 	}
 	logs := slices.DeleteFunc(m.all(), func(l *Log) bool {
-		return l.dir != d || l.madeAs <= d.logsPrepared || l.cfg.Load().WriteCaching || l.unsyncedTail().canBeJournaled()
+		return l.dir != d || l.ID() == (TopicID{}) || l.madeAs <= d.logsPrepared || l.cfg.Load().WriteCaching || l.unsyncedTail().canBeJournaled()
 	})
 	d.logsPrepared = made
-	_ = parallel(releaseSyncsAtOnce, logs, func(l *Log) error { // the first sync of a log makes up for what is left
+	_ = parallel(releaseSyncsAtOnce, logs, func(l *Log) error {
 		if l.stopped.Load() {
 			return errClosed
 		}
-		l.syncNewLog()
+		l.syncNewLogInBackground()
 		return nil
 	})
 }

@@ -79,8 +79,9 @@ func (l *Log) syncNames() {
 	}
 }
 
-// syncNewLogs is the periodic task that calls syncNewLogInBackground for the logs that this process has made. It waits until no log was made for one
-// period, because its syncs would slow the creation of the others. On Windows, its open files would keep a log from being deleted.
+// syncNewLogs is the periodic task that calls syncNewLogInBackground for the logs that this process has made. It waits until no log
+// was made for one period, because its syncs would slow the creation of the others. It does nothing on Windows, where its open files would
+// keep a log from being deleted.
 func (m *Manager) syncNewLogs(d *logDir, _ time.Time) {
 	made, before := d.logsMade.Load(), d.logsSeen
 	if d.logsSeen = made; made != before || made == d.logsPrepared || m.opts.openFilesBlockRenames {

@@ -1,7 +1,7 @@
 package storage
 
 // The journal's two files take at most a tenth of their volume, and 512 MiB. They never make the directory full: they grow only while
-// twice the directory's reserve stays free, and are truncated when the free space has fallen halfway from there to the reserve.
+// twice the directory's reserve stays free, and are removed when the free space has fallen halfway from there to the reserve.
 
 // leastTruncationRoom is for the rounds that have only truncations, which a file also takes when it is too full for tails.
 const leastTruncationRoom = 64 * journalPage
@@ -36,7 +36,7 @@ func (j *journal) lacksSpace() bool {
 	return space.Full || space.FreeBytes/3 < space.ReserveBytes/2
 }
 
-// yieldSpace is the periodic task that truncates both files when the volume fills.
+// yieldSpace is the periodic task that removes both files when the volume fills.
 func (j *journal) yieldSpace() {
 	for range j.files {
 		if j.lacksSpace() {

@@ -21,7 +21,7 @@ TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # test binaries, and the tests of the clients beside them, within 6 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./link/follow/oncluster ./metadata/etcdstore ./cmd/cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
+SLOWPKGS := ./metadata/etcdembed ./node ./link/follow/oncluster ./metadata/etcdstore ./cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
 CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKGS) | grep tests/clustertest | cut -d ' ' -f 1)
@@ -139,7 +139,7 @@ release-check:
 
 ## promise: after a release, add what it offers to the lists in release/promise, which make test compares with
 promise:
-	GREGOR_RENEW_PROMISE=1 $(GO) test -vet=off -count=1 -run '^TestPromised' ./internal/lint ./cmd/gregor ./cmd/cli/kafka
+	GREGOR_RENEW_PROMISE=1 $(GO) test -vet=off -count=1 -run '^TestPromised' ./internal/lint ./cmd/gregor ./cli/kafka
 
 ## draft: upload the files of make release as a draft that only maintainers see
 draft:

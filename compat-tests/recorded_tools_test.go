@@ -25,7 +25,7 @@ import (
 
 // recordings are command lines of Kafka's tools with what they print. gregor's own tests
 // read them, too.
-const recordings = "../cmd/cli/kafka/testdata"
+const recordings = "../cli/kafka/testdata"
 
 // TestCommandLineTools runs the same command lines with Apache Kafka's tools and with
 // those in gregor's binary, each on a new broker of the same kind, and compares both with

@@ -20,7 +20,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/node"
 )
 

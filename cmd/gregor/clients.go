@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/kafka"
-	"github.com/gregor-broker/gregor/cmd/cli/short"
+	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/cli/kafka"
+	"github.com/gregor-broker/gregor/cli/short"
 )
 
 // Groups of commands in the help of gregor.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+	"github.com/gregor-broker/gregor/cli/kafka"
 )
 
 // TestLinksAreTools: a link that is called like one of Kafka's tools is that tool.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/cmd/cli/short"
+	"github.com/gregor-broker/gregor/cli/short"
 )
 
 // devAddresses says where a running cluster is. docs/reference/gregor-dev.md promises its JSON to launchers. A URL is empty if an override

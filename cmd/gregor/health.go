@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cli"
 )
 
 func newHealthCommand() *cobra.Command {

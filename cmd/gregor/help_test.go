@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// The options of Kafka's tools are checked in cmd/cli/kafka.
+// The options of Kafka's tools are checked in cli/kafka.
 func TestPromisedCommands(t *testing.T) {
 	var facts []string
 	var visit func(*cobra.Command)

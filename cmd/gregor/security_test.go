@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/cmd/cli"
+	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli/short"
+	"github.com/gregor-broker/gregor/cli/short"
 	"github.com/gregor-broker/gregor/internal/timeleft"
 )
 

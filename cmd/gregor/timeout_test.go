@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/kafka"
-	"github.com/gregor-broker/gregor/cmd/cli/short"
+	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/cli/kafka"
+	"github.com/gregor-broker/gregor/cli/short"
 )
 
 func quietSession() *cli.Session {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/brokertest"
-	"github.com/gregor-broker/gregor/cmd/cli"
-	"github.com/gregor-broker/gregor/cmd/cli/kafka"
+	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/internal/testutil"
 )
 

@@ -11,11 +11,11 @@ import (
 )
 
 // readsErrorTexts names the files that may decide by the text of an error, because a library's errors have no type.
-// Texts that the commands get belong in cmd/cli/internal/reason.
+// Texts that the commands get belong in cli/internal/reason.
 var readsErrorTexts = map[string]string{
 	"broker/secure/pkcs12.go":      "go-pkcs12",
 	"schema/protobuf/tolerance.go": "protocompile",
-	"cmd/cli/short/follow.go":      "pflag",
+	"cli/short/follow.go":          "pflag",
 	"metadata/etcdembed/hold.go":   "etcd",
 }
 

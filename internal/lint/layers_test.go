@@ -126,21 +126,21 @@ var layers = map[string]layer{
 		ours:  []string{"auth", "config", "protocol"},
 		third: []string{"github.com/twmb/franz-go/pkg/sasl", kmsg, kerr, zerolog, prometheus, pkcs8, pkcs12, jose},
 	},
-	"cmd/cli": {
-		ours:  []string{"doctor/diagnosis", "admin/outcome", "admin/aclcheck", "admin/requests", "protocol", "auth", "broker/secure", "config", "cmd/cli/internal/reason"},
+	"cli": {
+		ours:  []string{"doctor/diagnosis", "admin/outcome", "admin/aclcheck", "admin/requests", "protocol", "auth", "broker/secure", "config", "cli/internal/reason"},
 		third: []string{"golang.org/x/term", "github.com/twmb/franz-go/pkg/sasl", kgo, kadm, kmsg, kerr},
 	},
-	"cmd/cli/short": {
-		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cmd/cli", "cmd/cli/internal/clusters", "cmd/cli/internal/reason", "admin/requests", "cmd/cli/internal/reset", "cmd/cli/internal/schemas", "broker/access", "broker/lag", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol", "backup"},
+	"cli/short": {
+		ours:  []string{"doctor/diagnosis", "admin/recordjson", "admin/outcome", "admin/offsetreset", "admin/grouplag", "admin/aclcheck", "cli", "cli/internal/clusters", "cli/internal/reason", "admin/requests", "cli/internal/reset", "cli/internal/schemas", "broker/access", "broker/lag", "link/source", "coordinator/records", "metadata", "metadata/balance", "link/follow", "protocol", "backup"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra, sr, xsys, xtext, "golang.org/x/term"},
 	},
-	"cmd/cli/internal/clusters": {ours: []string{"cmd/cli/internal/jsonfile", "storage/vfs"}},
-	"cmd/cli/internal/schemas": {
-		ours:  []string{"admin/recordjson", "auth", "broker/secure", "cmd/cli", "cmd/cli/internal/jsonfile", "schema/registry", "schema/avro", "schema/decode", "schema/jsonschema", "schema/protobuf"},
+	"cli/internal/clusters": {ours: []string{"cli/internal/jsonfile", "storage/vfs"}},
+	"cli/internal/schemas": {
+		ours:  []string{"admin/recordjson", "auth", "broker/secure", "cli", "cli/internal/jsonfile", "schema/registry", "schema/avro", "schema/decode", "schema/jsonschema", "schema/protobuf"},
 		third: []string{sr, protocompile},
 	},
-	"cmd/cli/...": {
-		ours:  []string{"admin/outcome", "admin/offsetreset", "admin/aclcheck", "auth", "cmd/cli", "cmd/cli/internal/jsonfile", "admin/requests", "cmd/cli/internal/reset", "coordinator/records", "metadata", "protocol"},
+	"cli/...": {
+		ours:  []string{"admin/outcome", "admin/offsetreset", "admin/aclcheck", "auth", "cli", "cli/internal/jsonfile", "admin/requests", "cli/internal/reset", "coordinator/records", "metadata", "protocol"},
 		third: []string{kgo, kadm, kmsg, kerr, cobra},
 	},
 	"broker": {

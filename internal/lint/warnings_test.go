@@ -12,9 +12,9 @@ import (
 
 // writingCode is the code that decides what produce, copy, consume -g and group reset write or commit.
 var writingCode = []string{
-	"admin/recordjson/*.go", "cmd/cli/internal/schemas/*.go", "cmd/cli/producer*.go", "cmd/cli/reader*.go",
-	"cmd/cli/short/consume_group.go", "cmd/cli/short/consume_read.go", "cmd/cli/short/copy*.go", "cmd/cli/short/group_reset*.go",
-	"cmd/cli/short/produce*.go",
+	"admin/recordjson/*.go", "cli/internal/schemas/*.go", "cli/producer*.go", "cli/reader*.go",
+	"cli/short/consume_group.go", "cli/short/consume_read.go", "cli/short/copy*.go", "cli/short/group_reset*.go",
+	"cli/short/produce*.go",
 }
 
 // TestCommandsThatWriteHaveNoWarnings exists because a warning beside the exit code 0 reaches no script.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
-	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
+	"github.com/gregor-broker/gregor/metadata/kraft"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )

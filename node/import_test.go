@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/kraft"
 	"github.com/gregor-broker/gregor/node"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/migrate/export"
 )
 
 // exportFlags are shared by gregor export and its two steps.

@@ -18,11 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/cmd/migrate"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/textfile"
+	"github.com/gregor-broker/gregor/migrate"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )

@@ -15,7 +15,7 @@ var (
 	releasesFlag = flag.String("releases", "3.3.2,3.5.2,3.7.2,3.9.1,4.1.1,"+harness.KafkaVersion, "which releases of Apache Kafka to move from")
 	kafkaFlag    = flag.Bool("kafka", false, "run the tests: they all need a JVM and Apache Kafka")
 	keepFlag     = flag.Bool("keep", false, "keep the brokers' directories")
-	recordFlag   = flag.Bool("record", false, "write what cmd/migrate/testdata has: a stopped Kafka, and what is in it")
+	recordFlag   = flag.Bool("record", false, "write what migrate/testdata has: a stopped Kafka, and what is in it")
 	volumeFlag   = flag.Int("gigabytes", 0, "time the import of so many GB")
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// checksums has a line for each partition with records. cmd/migrate/recorded_test.go makes the same ones.
+// checksums has a line for each partition with records. migrate/recorded_test.go makes the same ones.
 func checksums(t *testing.T, addr string) (lines []string) {
 	t.Helper()
 	cl := client(t, addr)
@@ -51,7 +51,7 @@ func checksums(t *testing.T, addr string) (lines []string) {
 // record writes what the tests of package migrate work with.
 func record(t *testing.T, dir string, sums []string) {
 	t.Helper()
-	to := filepath.Join(filepath.Dir(harness.Root()), "cmd", "migrate", "testdata")
+	to := filepath.Join(filepath.Dir(harness.Root()), "migrate", "testdata")
 	must(t, os.MkdirAll(to, 0o755))
 	must(t, os.WriteFile(filepath.Join(to, "kafka.txt"), []byte(strings.Join(sums, "\n")+"\n"), 0o644))
 	f, err := os.Create(filepath.Join(to, "kafka.tar.gz"))

@@ -151,8 +151,8 @@ var layers = map[string]layer{
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"coordinator/logstate", "link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
-	"kraft":              {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
-	"cmd/migrate":        {ours: []string{"cmd/internal/transfer", "config", "kraft", "metadata", "node", "storage", "storage/vfs"}},
+	"metadata/kraft":              {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
+	"migrate":            {ours: []string{"migrate/internal/transfer", "config", "metadata/kraft", "metadata", "node", "storage", "storage/vfs"}},
 	"brokertest":         {ours: []string{"brokertest/launcher", "config", "broker/faults"}, third: []string{zerolog, kmsg}},
 	"cmd/gregor":         {all: true},
 	"internal/apiname":   {third: []string{kmsg}},
@@ -173,14 +173,14 @@ var layers = map[string]layer{
 	"cmd/gregor/internal/markdown": {ours: []string{"docs"}, third: []string{goldmark}},
 
 	// gregor export.
-	"cmd/internal/export": {
-		ours:  []string{"cmd/internal/...", "config", "config/dynamic", "coordinator/logstate", "kraft", "metadata", "metadata/backup", "node", "protocol", "storage", "storage/vfs"},
+	"migrate/export": {
+		ours:  []string{"cmd/internal/...", "config", "config/dynamic", "coordinator/logstate", "metadata/kraft", "metadata", "metadata/backup", "node", "protocol", "storage", "storage/vfs"},
 		third: []string{zerolog},
 	},
-	"cmd/internal/export/etcdlog":      {third: append([]string{"google.golang.org/protobuf"}, etcd...)},
-	"cmd/internal/export/coordinators": {ours: []string{"coordinator/logstate", "coordinator/records", "coordinator/share", "coordinator/txn", "metadata"}, third: []string{kmsg}},
-	"cmd/internal/export/properties":   {ours: []string{"auth", "broker/secure", "cmd/internal/transfer", "config", "metadata"}},
-	"cmd/internal/transfer":            {ours: []string{"config"}, third: []string{xsys}},
+	"migrate/export/etcdlog":      {third: append([]string{"google.golang.org/protobuf"}, etcd...)},
+	"migrate/export/coordinators": {ours: []string{"coordinator/logstate", "coordinator/records", "coordinator/share", "coordinator/txn", "metadata"}, third: []string{kmsg}},
+	"migrate/export/properties":   {ours: []string{"auth", "broker/secure", "migrate/internal/transfer", "config", "metadata"}},
+	"migrate/internal/transfer":   {ours: []string{"config"}, third: []string{xsys}},
 
 	// The bucket. Only cmd/gregor links the S3 driver.
 	"storage/remote":                  {ours: []string{"storage/vfs"}},
@@ -337,7 +337,7 @@ var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests",
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
-var pure = []string{"auth", "internal/compaction", "internal/delayed", "internal/family", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}
+var pure = []string{"auth", "internal/compaction", "internal/delayed", "internal/family", "internal/tagged", "internal/text", "internal/topicrule", "internal/usergroup", "protocol", "protocol/internal/gunzip", "metadata", "metadata/balance", "coordinator/records", "coordinator/group", "coordinator/group/assignor", "coordinator/group/streams", "coordinator/txn", "coordinator/share", "coordinator/share/sharepartition", "metadata/kraft", "schema/registry", "schema/decode", "schema/jsonschema", "schema/protobuf", "schema/schemacheck", "schema/jsonschema/internal/jsoncheck", "schema/internal/jsontree"}
 
 // pureForbidden are the standard packages that a pure package has no use for.
 // sync is allowed in protocol for pools of codecs only; see pureExceptions.

@@ -92,7 +92,7 @@ volume_of_a_kafka() {
 		-e KAFKA_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093 -e KAFKA_PROCESS_ROLES=broker,controller)
 	# The recorded Kafka has two directories, whose partitions go into one here.
 	docker run --rm -i "${service[@]}" "$image" sh -c "tar xz -C /tmp && cp -a /tmp/disk1/kafka/. $data 2> /dev/null; cp -a /tmp/disk2/kafka/*-[0-9]* $data" \
-		< "$repo/cmd/migrate/testdata/kafka.tar.gz"
+		< "$repo/migrate/testdata/kafka.tar.gz"
 	refuses 'belongs to an Apache Kafka' "${service[@]}" "$image"
 	docker run --rm "${service[@]}" "$image" sh -c "cd $data && mkdir kafka && find . -mindepth 1 -maxdepth 1 ! -name kafka ! -name lost+found -exec mv -t kafka {} +"
 	says 'done in' docker run --rm "${service[@]}" -e KAFKA_LOG_DIRS=$data/kafka "$image" import

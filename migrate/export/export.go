@@ -10,10 +10,10 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
+	"github.com/gregor-broker/gregor/migrate/export/properties"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // Options describe a node and its export.

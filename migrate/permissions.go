@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // checkPermissions returns the reason why this user cannot import the files, before anything is written. The user needs

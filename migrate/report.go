@@ -5,9 +5,9 @@ import (
 	"io"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // Report writes what was found and what will be done.

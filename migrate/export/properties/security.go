@@ -10,10 +10,10 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/secure"
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/topicrule"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // protections says what ends with each setting of gregor that protects something.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )

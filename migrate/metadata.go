@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/text"
-	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/kraft"
 )
 
 // readMetadata reads the newest snapshot, and the log behind it. A broker has the metadata too, as an observer of the controllers.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // locks are held on Kafka's directories, in the way in which Java locks files. They are shared ones, so that the files are opened

@@ -3,8 +3,8 @@ package export
 import (
 	"fmt"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 // warnOfGroupACLs names the ACLs that Kafka stores, but that its authorizer never matches.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/metadata/kraft"
+	"github.com/gregor-broker/gregor/migrate/export/properties"
 	"github.com/gregor-broker/gregor/storage"
 )
 

@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/filemode"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"

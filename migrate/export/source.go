@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
+	"github.com/gregor-broker/gregor/migrate/export/properties"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/etcdlog"
 	"github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/migrate/export/etcdlog"
 	"github.com/gregor-broker/gregor/node"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 )
 
 const restartCure = "Start gregor on all nodes, wait until gregor doctor finds nothing, and stop gregor."

@@ -9,16 +9,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-broker/gregor/cmd/internal/export/coordinators"
-	"github.com/gregor-broker/gregor/cmd/internal/export/properties"
-	"github.com/gregor-broker/gregor/cmd/internal/transfer"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/config/dynamic"
 	"github.com/gregor-broker/gregor/coordinator/logstate"
 	"github.com/gregor-broker/gregor/internal/text"
-	"github.com/gregor-broker/gregor/kraft"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
+	"github.com/gregor-broker/gregor/metadata/kraft"
+	"github.com/gregor-broker/gregor/migrate/export/coordinators"
+	"github.com/gregor-broker/gregor/migrate/export/properties"
+	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/storage"
 )
 

@@ -95,11 +95,11 @@ docs-serve: docs
 
 ## dist: what people install, in ./dist: static binaries, Debian packages, the packages of sdk/, the manual, licenses, SHA256SUMS
 dist:
-	$(GO) run ./internal/dist -out dist -version '$(VERSION)' -only '$(PLATFORMS)' -jvm=$(JVM)
+	$(GO) run ./release/dist -out dist -version '$(VERSION)' -only '$(PLATFORMS)' -jvm=$(JVM)
 
 ## sdk-build: the packages for Python, Node.js and the JVM, for this machine only, in ./bin/sdk
 sdk-build: build
-	$(GO) run ./internal/dist -out bin/sdk -pack bin/gregor -jvm=$(JVM)
+	$(GO) run ./release/dist -out bin/sdk -pack bin/gregor -jvm=$(JVM)
 
 ## sdk: install each of these packages into an empty project, and run its tests, its linters and the manual's examples
 sdk:
@@ -174,7 +174,7 @@ test-full:
 test-root: export GREGOR_TEST_FULL := 1
 test-root: build
 	@test "$$(id -u)" = 0 || { echo "make test-root needs root"; exit 1; }
-	$(GO) test -vet=off -count=1 -run '^TestPackage$$' ./internal/dist
+	$(GO) test -vet=off -count=1 -run '^TestPackage$$' ./release/dist
 	@command -v mkfs.xfs > /dev/null || echo "XFS gets no power cuts and no write errors, because this machine has no mkfs.xfs (xfsprogs)."
 	@command -v mkfs.btrfs > /dev/null || echo "btrfs gets no power cuts and no write errors, because this machine has no mkfs.btrfs (btrfs-progs)."
 	@test -e /dev/fuse || echo "No file system gets write errors, because this machine has no /dev/fuse."

@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	_ "github.com/gregor-broker/gregor/cmd/gregor/internal/azblob"  // azblob:// in remote.storage.url
 	_ "github.com/gregor-broker/gregor/cmd/gregor/internal/firstgc" // a faster start
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed"          // where metadata lasts
+	_ "github.com/gregor-broker/gregor/storage/remote/azblob"       // azblob:// in remote.storage.url
 	_ "github.com/gregor-broker/gregor/storage/remote/s3"           // s3:// and gs:// in remote.storage.url
 )
 

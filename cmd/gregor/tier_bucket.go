@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/gregor/internal/bucketcheck"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/storage/remote/bucketcheck"
 )
 
 // usualObjectBytes is the size at which brokers end an object of records.

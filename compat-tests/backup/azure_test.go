@@ -17,7 +17,7 @@ func TestAzure(t *testing.T) {
 	t.Setenv("AZURE_STORAGE_ACCOUNT", harness.AzureAccount)
 	t.Setenv("AZURE_STORAGE_KEY", harness.AzureKey)
 	// The contract's test also creates the container.
-	must(t, harness.Run(filepath.Dir(harness.Root()), "go", "test", "-vet=off", "-count=1", "-run=TestAzurite", "./cmd/gregor/internal/azblob"))
+	must(t, harness.Run(filepath.Dir(harness.Root()), "go", "test", "-vet=off", "-count=1", "-run=TestAzurite", "./storage/remote/azblob"))
 
 	c := startCluster(t, "'azblob://backups/kafka?endpoint=http://"+address+"'", "remote.backup.interval.ms=3000")
 	expect(t, c.run("gregor tier test "+pageBucket).output(), "The bucket works")

@@ -151,7 +151,7 @@ var layers = map[string]layer{
 	"node":               {all: true},
 	"link/follow":        {ours: []string{"coordinator/logstate", "link/forward", "metadata/service", "broker/handler", "link/source", "config", "config/dynamic", "metadata", "protocol", "replication", "storage"}, third: []string{kerr, zerolog}},
 	"metrics/kafkanames": {ours: []string{"broker/lag", "coordinator/group", "metadata", "backup", "broker/census", "replication", "replication/tier", "storage"}, third: []string{prometheus}},
-	"metadata/kraft":              {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
+	"metadata/kraft":     {ours: []string{"metadata", "protocol"}, third: []string{kbin}},
 	"migrate":            {ours: []string{"migrate/internal/transfer", "config", "metadata/kraft", "metadata", "node", "storage", "storage/vfs"}},
 	"brokertest":         {ours: []string{"brokertest/launcher", "config", "broker/faults"}, third: []string{zerolog, kmsg}},
 	"cmd/gregor":         {all: true},
@@ -161,7 +161,7 @@ var layers = map[string]layer{
 		ours: []string{"coordinator/group", "coordinator/runtime", "coordinator/share", "coordinator/share/persister", "metadata"}, third: []string{kerr},
 	},
 	"internal/lint": {},
-	"internal/dist": {},
+	"release/dist":  {},
 
 	// The launcher of test brokers stands above node.
 	"brokertest/launcher": {all: true},
@@ -183,11 +183,11 @@ var layers = map[string]layer{
 	"migrate/internal/transfer":   {ours: []string{"config"}, third: []string{xsys}},
 
 	// The bucket. Only cmd/gregor links the S3 driver.
-	"storage/remote":                  {ours: []string{"storage/vfs"}},
-	"storage/remote/storetest":        {ours: []string{"storage/remote"}},
-	"storage/remote/s3":               {ours: []string{"storage/remote"}, third: []string{minio, "gopkg.in/ini.v1"}},
-	"cmd/gregor/internal/azblob":      {ours: []string{"storage/remote"}, third: []string{azure}},
-	"cmd/gregor/internal/bucketcheck": {ours: []string{"storage/remote"}},
+	"storage/remote":             {ours: []string{"storage/vfs"}},
+	"storage/remote/storetest":   {ours: []string{"storage/remote"}},
+	"storage/remote/s3":          {ours: []string{"storage/remote"}, third: []string{minio, "gopkg.in/ini.v1"}},
+	"storage/remote/azblob":      {ours: []string{"storage/remote"}, third: []string{azure}},
+	"storage/remote/bucketcheck": {ours: []string{"storage/remote"}},
 	"replication/tier": {
 		ours:  []string{"config", "metadata", "protocol", "replication", "replication/tier/object", "storage", "storage/remote"},
 		third: []string{kerr, zerolog},

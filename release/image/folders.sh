@@ -12,7 +12,7 @@ cd "$1"
 mkdir -p etc/ssl/certs etc/kafka/secrets mnt/shared/config usr/share/doc/ca-certificates
 cp /etc/ssl/certs/ca-certificates.crt etc/ssl/certs/
 cp /usr/share/doc/ca-certificates/copyright usr/share/doc/ca-certificates/
-go -C "$repo" run ./internal/dist -version "${VERSION:-}" -docs "$PWD/usr/share/doc/gregor"
+go -C "$repo" run ./release/dist -version "${VERSION:-}" -docs "$PWD/usr/share/doc/gregor"
 echo 'root:x:0:0::/:/bin/sh
 appuser:x:1000:1000::/home/appuser:/bin/bash' > etc/passwd
 echo 'root:x:0:

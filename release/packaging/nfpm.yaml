@@ -1,4 +1,4 @@
-# The Debian package; internal/dist gives the variables.
+# The Debian package; release/dist gives the variables.
 name: gregor
 arch: ${ARCH}
 version: ${VERSION}

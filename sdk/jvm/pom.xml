@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Compiles gregor-junit and gregor-spring. internal/dist packs the classes, and writes the POMs that users get. -->
+<!-- Compiles gregor-junit and gregor-spring. release/dist packs the classes, and writes the POMs that users get. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.gregor-broker</groupId>

@@ -1,7 +1,7 @@
 // Package remote is the bucket: a store of named objects outside the brokers, for backups and tiered storage.
 //
 // Store has four calls, and knows nothing of logs. Memory and Folder (file://) implement it here. Only cmd/gregor links the drivers
-// in the packages s3 and cmd/gregor/internal/azblob. Faulty makes calls fail for tests, and storetest has the contract that every Store
+// in the packages s3 and storage/remote/azblob. Faulty makes calls fail for tests, and storetest has the contract that every Store
 // must pass. Open turns remote.storage.url into a Store that gives up a call that makes no progress (WithDeadlines), and repeats a
 // call after a transient error (WithRetries).
 //

@@ -2,7 +2,7 @@
 // packages, the packages for Python, Node.js and the JVM, shell completion, the manual, licenses, and
 // SHA256SUMS over all of them. It runs at the root of the module. Only the JVM's packages need more than Go.
 //
-//	go run ./internal/dist -out dist -version 1.2.3
+//	go run ./release/dist -out dist -version 1.2.3
 package main
 
 import (

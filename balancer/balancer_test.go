@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestNewBrokersFillAcrossAChangeOfController(t *testing.T) {

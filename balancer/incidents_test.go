@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (w *world) replicas(topic string) []int32 { return w.Image().Topic(topic).Partitions[0].Replicas }

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker/handler"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/internal/turns"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // crowd sends the first bytes of a request on many connections, and reads nothing. It returns when a request waits for the share.

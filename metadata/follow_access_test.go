@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Whatever the source has changed, and wherever earlier syncs were interrupted, one sync leaves the source's ACLs and this cluster's own.

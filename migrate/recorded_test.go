@@ -22,10 +22,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // where metadata lasts
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // recorded unpacks the two log directories of an Apache Kafka 4.4.0 that was stopped. compat-tests/migration wrote them.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // TestConsoleReadsRecordsBySchema has every broker show what serializers wrote, whichever leads

@@ -21,9 +21,9 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/console"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 var onThisMachine = console.Viewer{Principal: auth.Anonymous, Address: netip.MustParseAddr("127.0.0.1")}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 const tagSchema = `{"type":"record","name":"Tag","fields":[{"name":"label","type":"string"}]}`

@@ -16,10 +16,10 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/broker/adminhttp"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/link/followhttp"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // playedLink has the topics mine and theirs, and counts the calls that reach it.

@@ -20,9 +20,9 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gregor-broker/gregor/internal/admincall"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/testutil/released"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/released"
 )
 
 // routesWithoutACLs are the routes on which no ACL has an effect. The test must see an effect on every other route.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/tests/transcript"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
 var withGroups = []string{

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // sendToHost sends a request that names a host, with pairs of header names and values, and returns the status and the body.

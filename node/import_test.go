@@ -4,10 +4,10 @@ import (
 	"os"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/kraft"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // kafkaOf is the metadata of an Apache Kafka as a controller has it that got as far as end: one topic for each offset.

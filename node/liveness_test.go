@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestFalseAlarmEnds: a healthy broker that is declared failed is fenced, and its responses to heartbeats bring it back.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // TestReassignment: a partition moves to other brokers while it is written to.

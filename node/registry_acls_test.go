@@ -12,9 +12,9 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // A record in the registry's topic can delete an encryption key or switch compatibility checks off.

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/rest"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 const withRegistry = "schema.registry.address=127.0.0.1:0"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/apiname"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 var rewriteRights = flag.Bool("rewrite-rights", false, "write the table of docs/rights.md")

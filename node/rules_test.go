@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestRulesHaveTheirTests: these tests hold gregor to the rules of design/invariants.md, which have the same numbers there. A

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/node/internal/users"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 func writePasswords(t *testing.T, dir string, files map[string]string) string {

@@ -20,10 +20,10 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestCompactedReplicasAgree checks with real logs what the model in internal/compaction cannot see: batches of several records, several

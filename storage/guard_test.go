@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The guards count what an append and a read cost in allocations and in calls to the file system. They must not grow.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/internal/certify"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 const password = "made-up-password"

@@ -14,13 +14,13 @@ import (
 
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/tests/flakystore"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	_ "github.com/gregor-broker/gregor/metadata/etcdembed" // the controller's store
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/flakystore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // etcdNode is one node on the real clock, for the commands that read and write the files of the embedded etcd.

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestManyElements sends every API requests with one long array each and looks at how

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // The commits wait for longer than the connection may be idle. Of the five that come when the first is overdue, only one is read.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/youmark/pkcs8"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The stores of testdata were made by keytool (Java 17) and OpenSSL 3, with the

@@ -3,7 +3,7 @@ package kafka
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/tests/kit/released"
 )
 
 func TestPromisedOptions(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // What the tool of Apache Kafka 4.4.0 prints.

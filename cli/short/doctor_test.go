@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // wantDoctor runs gregor doctor with client properties. The command must fail unless it says that there is no problem.

@@ -30,7 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-broker/gregor/brokertest/launcher"
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // launched is a gregor dev that was started as docs/reference/gregor-dev.md tells launchers to.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (l *launched) post(route, body string, status int, text string) {

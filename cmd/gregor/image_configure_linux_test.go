@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/internal/textfile"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/internal/tagged"
-	"github.com/gregor-broker/gregor/internal/testutil/released"
 	"github.com/gregor-broker/gregor/internal/usergroup"
+	"github.com/gregor-broker/gregor/tests/kit/released"
 )
 
 // TestPromisedCalls lists what nodes send each other, by the names and types in the JSON. The names in Go may change.

@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
-	"github.com/gregor-broker/gregor/internal/testutil"
-	"github.com/gregor-broker/gregor/internal/testutil/released"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/released"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestPromisedMetrics scrapes running nodes that have every feature with metrics of its own.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
-	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/tests/kit/released"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestPromisedRoutes sends a request to each route of a running node, so it does not matter where the routes are declared.

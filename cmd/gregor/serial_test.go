@@ -7,7 +7,7 @@ import (
 	"encoding/pem"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestCertificateWithANegativeSerialNumber(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 func TestValidationTellsHowFarBackItKnows(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // followLive opens the stream of Live. until returns the lines up to the next one that has a text.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/group/streams"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // lives has, for each kind of group, what happens to g from its first member until it is empty again. They call pause where a

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/coordinator/runtime"
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestLogsAreCutAtRandom plays a producer, its coordinator and three partitions. Logs lose their ends, leaders change,

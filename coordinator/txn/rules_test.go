@@ -3,7 +3,7 @@ package txn
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // What others learned the hard way about transactions, and the test that holds

@@ -3,7 +3,7 @@ package compaction
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // afterCopying changes the result of rule C3.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/internal/neterr"
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestAnotherProgramKeepsItsPort(t *testing.T) {

@@ -333,7 +333,7 @@ var layers = map[string]layer{
 
 // unboundPrefixes are trees of programs for measuring and trying, which stand
 // beside the broker: they may import everything and nothing imports them.
-var unboundPrefixes = []string{"bench", "compat-tests", "sim", "internal/tests", "internal/testutil"}
+var unboundPrefixes = []string{"bench", "compat-tests", "sim", "tests/kit", "tests/kit/testutil"}
 
 // pure packages hold decisions only. What happens at what time, in what order
 // and on which goroutine is their caller's, so a test can play every schedule.
@@ -479,8 +479,8 @@ func checkImports(p goPackage) []string {
 	if rel == "" {
 		return []string{"the module's root holds no package"}
 	}
-	if above := func(imp string) bool { return under(imp, module) && !under(imp, module+"/internal") }; under(rel, "internal/testutil") && slices.ContainsFunc(p.Imports, above) {
-		return []string{rel + " imports a package of the broker; such fixtures belong in internal/tests"}
+	if above := func(imp string) bool { return under(imp, module) && !under(imp, module+"/internal") }; under(rel, "tests/kit/testutil") && slices.ContainsFunc(p.Imports, above) {
+		return []string{rel + " imports a package of the broker; such fixtures belong in tests/kit"}
 	}
 	if unbound(rel) {
 		return nil
@@ -570,8 +570,8 @@ func TestCheckImportsFindsFaults(t *testing.T) {
 		"lowest layer":           {"storage", module + "/internal/overlap", false},
 		"lowest layer if pure":   {"metadata", module + "/internal/overlap", true},
 		"up from lowest layer":   {"internal/overlap", module + "/protocol", true},
-		"up from test support":   {"internal/testutil", module + "/storage", true},
-		"test support":           {"storage", module + "/internal/testutil", true},
+		"up from test support":   {"tests/kit/testutil", module + "/storage", true},
+		"test support":           {"storage", module + "/tests/kit/testutil", true},
 		"unknown package":        {"surprise", "strings", true},
 		"bench into the broker":  {"cmd/gregor", module + "/bench/x", true},
 	} {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil/released"
+	"github.com/gregor-broker/gregor/tests/kit/released"
 )
 
 // The list has the names that docs/go-packages.md supports. It grows by hand, so that a release promises no name by accident.

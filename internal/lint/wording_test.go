@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // searchTerms are what a reader who knows Kafka looks for, and the terms that explain gregor's own concepts.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func openWithQuota(t *testing.T, dir string, quota int64) *Store {

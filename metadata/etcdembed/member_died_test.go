@@ -10,9 +10,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // openMembers starts the members of a cluster in this process.

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // strictServer is an etcd that tells its status only to root, as 3.6.8 does. It counts logins, and

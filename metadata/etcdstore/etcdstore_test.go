@@ -16,10 +16,10 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/goleak"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcdstore"
 	"github.com/gregor-broker/gregor/metadata/storetest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestDebianVersion(t *testing.T) {

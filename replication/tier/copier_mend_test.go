@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-broker/gregor/internal/tests/flakystore"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/flakystore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // unreadable returns the offsets of the key for which a reader gets an error. It checks that the key has each other offset.

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gregor-broker/gregor/internal/tests/verdicts"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
 func TestValidatorNamesThePlace(t *testing.T) {

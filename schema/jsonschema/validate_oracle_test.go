@@ -14,7 +14,7 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 	"pgregory.net/rapid"
 
-	"github.com/gregor-broker/gregor/internal/tests/verdicts"
+	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
 // compareWithLibrary returns "valid", "invalid", or "" if the verdicts cannot be compared.

@@ -8,8 +8,8 @@ import (
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/gregor-broker/gregor/internal/tests/verdicts"
 	"github.com/gregor-broker/gregor/schema/registry"
+	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
 // suiteGroup is a schema of the official test suite, with its cases.

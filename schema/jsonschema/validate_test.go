@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/tests/verdicts"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
+	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
 const latestDraft = `"$schema":"https://json-schema.org/draft/2020-12/schema",`

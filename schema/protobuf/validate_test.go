@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 	"pgregory.net/rapid"
 
-	"github.com/gregor-broker/gregor/internal/tests/verdicts"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
 const withGroups = `syntax = "proto2";

@@ -20,11 +20,11 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/internal/incident"
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // wideFS has the files /bucket/p/000000 and so on. It counts the entries that it has looked at, and cannot describe the file broken.

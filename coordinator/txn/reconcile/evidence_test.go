@@ -3,9 +3,9 @@ package reconcile
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 func TestEvidenceComesFromTheDiskOnly(t *testing.T) {

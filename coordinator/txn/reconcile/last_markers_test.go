@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/txn"
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 func searchAll(t *testing.T, p *tiertest.Partition, q partitionsRequest, timeLeft time.Duration) []txn.Trail {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // The topic a moves in the first stage of a migration, and b in the second. In between, ACLs are removed in both clusters.

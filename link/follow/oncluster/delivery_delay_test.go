@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 func TestCutoverKeepsWaitingRecordsAndTheirDueTime(t *testing.T) {

@@ -3,9 +3,9 @@ package oncluster
 import (
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // An older controller would reject every change of a group that has a setting which it does not know.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 // warns checks that a dry run has one warning with these words, and no other.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metrics"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 var manyGroups = []string{"a", "b", "billing", "c", "clerks", "night-shift", "warehouse-east"}

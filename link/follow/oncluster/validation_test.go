@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/link/follow"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 func TestALinkCopiesInvalidRecordsAndTheValidation(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/internal/loglimit"
-	"github.com/gregor-broker/gregor/internal/tests/clustertest"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/metadatalog"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 func TestEachChangeIsLoggedOnceWithItsSender(t *testing.T) {

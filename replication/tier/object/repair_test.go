@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // items returns what a verification finds, and checks that the items have each offset of the key once.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/tests/flakystore"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication/tier/object"
@@ -17,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/sim/internal/judge"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/flakystore"
 )
 
 // bucketPlan is the part of a scenario that concerns the bucket.

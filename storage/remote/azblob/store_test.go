@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/tests/faultyhttp"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/remote/storetest"
+	"github.com/gregor-broker/gregor/tests/kit/faultyhttp"
 )
 
 func runContract(t *testing.T, listed int, azure http.Handler) {

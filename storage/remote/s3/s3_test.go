@@ -14,9 +14,9 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"github.com/gregor-broker/gregor/internal/tests/faultyhttp"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/remote/storetest"
+	"github.com/gregor-broker/gregor/tests/kit/faultyhttp"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/failures"
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 const testBackoff, testLock = 2 * time.Second, 30 * time.Second

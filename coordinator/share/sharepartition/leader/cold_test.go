@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 // startsAt is a share coordinator whose groups start at an offset.

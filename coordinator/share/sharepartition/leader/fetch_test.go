@@ -9,8 +9,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition"
-	"github.com/gregor-broker/gregor/internal/tests/tiertest"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
 func TestMemberGetsNoDeliveryOfMarkersAlone(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gregor-broker/gregor/internal/testutil"
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Of validates a payload as the only record of a batch.

@@ -23,13 +23,13 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/internal/tests/flakystore"
-	"github.com/gregor-broker/gregor/internal/tests/netstore"
-	"github.com/gregor-broker/gregor/internal/testutil/memnet"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/flakystore"
+	"github.com/gregor-broker/gregor/tests/kit/memnet"
+	"github.com/gregor-broker/gregor/tests/kit/netstore"
 )
 
 const (

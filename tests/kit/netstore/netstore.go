@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-broker/gregor/internal/testutil/memnet"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/tests/kit/memnet"
 )
 
 // IP is the address of the store's machine.

@@ -69,7 +69,7 @@ LINTMEMORY := GOGC=400 GOMEMLIMIT=4GiB
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(LINTMEMORY) $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-repeat test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
+.PHONY: run build size packages docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-repeat test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -83,6 +83,10 @@ build:
 ## size: build the binary, and fail if it is larger than 75 MB
 size: build
 	@bytes=$$(wc -c < bin/gregor); test $$bytes -le 75000000 || { echo "bin/gregor has $$bytes bytes, but the limit is 75 MB. Look for a new dependency with: go version -m bin/gregor"; exit 1; }
+
+## packages: what each package is for, from the first sentence of its comment
+packages:
+	@$(GO) list -f '{{if .Doc}}{{.ImportPath}}: {{.Doc}}{{end}}' $(PKGS) | cut -d / -f 4-
 
 ## docs: the manual as a site with search, in ./bin/site; needs Node.js. DOCS_BASE=/gregor/ builds it for that path
 docs:

@@ -14,7 +14,7 @@ func TestBrokertestIsLean(t *testing.T) {
 		t.Fatalf("go list found only %q", deps)
 	}
 	for _, dep := range deps {
-		for _, heavy := range append([]string{minio, azure, goldmark, module + "/docs"}, etcd...) {
+		for _, heavy := range []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/grpc", "github.com/minio", "github.com/Azure", "github.com/yuin/goldmark", module + "/docs"} {
 			if under(dep, heavy) {
 				t.Errorf("brokertest is linked with %s", dep)
 			}

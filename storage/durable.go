@@ -94,3 +94,20 @@ func (l *Log) catchUpRecoveryPoint() error {
 	}
 	return nil
 }
+
+// flushUnsynced flushes a log whose records no sync has asked for, which is usually a follower's. Otherwise each start after a kill would
+// write them again (recover_rewrite.go), and the replica's first sync as a leader would need a flush. With write caching, it waits until the
+// log has had no append for one period, so a busy log pays nothing. Under housekeepingMu.
+func (l *Log) flushUnsynced() error {
+	end, before := l.LogEndOffset(), l.endAtLastPeriod
+	if l.endAtLastPeriod = end; end <= l.Durable() || end != before && l.cfg.Load().WriteCaching {
+		return nil
+	}
+	if err := l.inService(); err != nil {
+		return err
+	}
+	if err := l.writeBackUnlocked(l.unsyncedTail().to.seg); err != nil {
+		return err
+	}
+	return l.flush(true)
+}

@@ -70,15 +70,6 @@ func (l *Log) syncNewLogInBackground() {
 	}
 }
 
-// syncNames flushes all but the active segment of a log that was never flushed, which is usually a follower's. If the replica becomes the
-// leader, its first sync then needs no flush, and the partitions of a failed broker do not all wait for one.
-// Under housekeepingMu.
-func (l *Log) syncNames() {
-	if l.parentUnsynced && !l.cfg.Load().WriteCaching && l.LogEndOffset() > 0 && l.inService() == nil {
-		_ = l.flush(false) // an error has taken the directory offline, or the next round tries again
-	}
-}
-
 // syncNewLogs is the periodic task that calls syncNewLogInBackground for the logs that this process has made. It waits until no log
 // was made for one period, because its syncs would slow the creation of the others. It does nothing on Windows, where its open files would
 // keep a log from being deleted.

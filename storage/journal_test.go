@@ -330,6 +330,31 @@ func TestFollowersLogIsReadyForTheJournalAfterAWhile(t *testing.T) {
 	r.checkPowerCuts()
 }
 
+func TestStartAfterAKillWritesNoOldTailAgain(t *testing.T) {
+	for _, c := range []struct {
+		caching, rewrites bool
+		periods           int
+	}{{false, true, 0}, {false, false, 1}, {true, true, 1}, {true, false, 2}} {
+		r := newJournalRig(t, 1, 1<<20)
+		cfg := r.logs[0].Config()
+		cfg.WriteCaching = c.caching
+		r.logs[0].SetConfig(cfg)
+		r.append(0, 0)
+		must(t, r.m.checkpoint(r.logs[0].dir, recoveryPointFile))
+		for n := range c.periods {
+			r.m.Tick(time.Now().Add(time.Duration(n+1) * 2 * time.Minute))
+		}
+		rewrites := false
+		_, err := openJournaled(vfs.NewFaulty(r.mem.KillClone(), func(op vfs.Op) *vfs.Fault {
+			rewrites = rewrites || op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix)
+			return nil
+		}), 1<<20)
+		if must(t, err); rewrites != c.rewrites {
+			t.Errorf("%+v: the start writes to the segment: %v", c, rewrites)
+		}
+	}
+}
+
 // The records of the journal may be only in the page cache after a kill, and the start takes the journal out of use.
 func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 	r := newJournalRig(t, 2, 1<<20)

@@ -79,7 +79,7 @@ func TestNothingWaitsForTheSyncsOfASnapshot(t *testing.T) {
 			for n := int32(1); ; n++ {
 				r := snapshotRig(t, uint64(n), nil)
 				r.appendSome(t, 10)
-				r.m.syncEpochsAndNames(r.l.dir, r.now)
+				r.m.advanceRecoveryPoints(r.l.dir, r.now)
 				syncs, paused, resume, done := new(atomic.Int32), make(chan struct{}), make(chan struct{}), make(chan error)
 				r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 					if (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir) && syncs.Add(1) == n {

@@ -37,17 +37,13 @@ func (l *Log) lookUp(search func() (TimestampOffset, bool, error)) (TimestampOff
 
 // lookupError tells corrupt records from a failing disk, and both from a log that was deleted.
 func (l *Log) lookupError(err error) error {
-	var corrupt *CorruptError
 	if errors.Is(err, errGone) {
 		return clientErrorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
 	}
 	if protocol.Code(err) > 0 {
 		return err
 	}
-	if errors.As(err, &corrupt) {
-		return clientErrorf(kerr.CorruptMessage, "%v", err)
-	}
-	return l.dir.failOpen(err)
+	return l.readError(err)
 }
 
 func (l *Log) searchTime(ts, upTo int64) (TimestampOffset, bool, error) {

@@ -62,15 +62,20 @@ func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo 
 			continue
 		}
 		if err != nil {
-			var corrupt *CorruptError
-			if errors.As(err, &corrupt) {
-				return Slice{}, clientErrorf(kerr.CorruptMessage, "%v", err)
-			}
-			return Slice{}, l.dir.failOpen(err)
+			return Slice{}, l.readError(err)
 		}
 		return s, nil
 	}
 	return Slice{Start: offset, UpTo: offset}, nil
+}
+
+// readError tells corrupt records from a failing disk. Clients get only the code, so the log has to name the place.
+func (l *Log) readError(err error) error {
+	if !isCorrupt(err) {
+		return l.dir.failOpen(err)
+	}
+	l.log.Error().Err(err).Stringer("log", l.tp).Msg("cannot read a damaged segment")
+	return clientErrorf(kerr.CorruptMessage, "%v", err)
 }
 
 // stillThere is called when a segment is gone. If the log is gone too, there is no need to look for
@@ -154,9 +159,7 @@ func (l *Log) sliceOf(h *handle, segs []*segment, i int, offset int64, maxBytes 
 // limitSlice shortens a slice to maxBytes, at a batch boundary if the index knows one.
 func (s *segment) limitSlice(h *handle, out Slice, firstSize, maxBytes, limit int64, minOneBatch bool) (Slice, error) {
 	if firstSize < 0 {
-		r := newHeaderReader(h.file, limit)
-		_, size, err := r.header(out.Off)
-		r.free()
+		size, err := batchSize(h.file, out.Off, limit)
 		if err != nil {
 			return Slice{}, err
 		}

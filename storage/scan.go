@@ -57,6 +57,16 @@ func (r *headerReader) header(pos int64) (protocol.Batch, int64, error) {
 	return b, size, nil
 }
 
+// storedHeader is header for a limit at which a batch ends. It returns io.EOF only there, because a batch that reaches beyond that limit
+// has a damaged length.
+func (r *headerReader) storedHeader(pos int64) (protocol.Batch, int64, error) {
+	b, size, err := r.header(pos)
+	if pos < r.limit && errors.Is(err, io.EOF) {
+		err = &CorruptError{File: r.file.Name(), Pos: pos, Reason: "batch is cut short"}
+	}
+	return b, size, err
+}
+
 // each calls f with the header of each batch from pos on.
 func (r *headerReader) each(pos int64, f func(b protocol.Batch, pos int64) error) error {
 	for pos < r.limit {
@@ -83,7 +93,7 @@ func (r *headerReader) whole(pos int64, header protocol.Batch) (protocol.Batch, 
 // walkTo returns the header and the position of the first batch from pos on whose last offset is at least offset, or io.EOF.
 func (r *headerReader) walkTo(pos, offset int64) (protocol.Batch, int64, error) {
 	for {
-		b, size, err := r.header(pos)
+		b, size, err := r.storedHeader(pos)
 		if err != nil || b.LastOffset() >= offset {
 			return b, pos, err
 		}
@@ -163,9 +173,6 @@ func scanChunks(file vfs.File, pos, limit, chunkSize int64, before func(n int) e
 func batchSize(file vfs.File, pos, limit int64) (int64, error) {
 	r := newHeaderReader(file, limit)
 	defer r.free()
-	_, size, err := r.header(pos)
-	if errors.Is(err, io.EOF) {
-		return 0, &CorruptError{File: file.Name(), Pos: pos, Reason: "batch is cut short"}
-	}
+	_, size, err := r.storedHeader(pos)
 	return size, err
 }

@@ -85,7 +85,7 @@ func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64, foundAt func(
 			}
 			pos = max(pos, earlier)
 		}
-		b, size, err := r.header(pos)
+		b, size, err := r.storedHeader(pos)
 		switch {
 		case errors.Is(err, io.EOF) || err == nil && b.BaseOffset() >= upTo:
 			return first, false, nil

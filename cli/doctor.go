@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -27,6 +28,8 @@ type probe struct {
 type checkup struct {
 	*kafkaTransport
 	props Properties
+	// dialTCP connects without TLS and SASL.
+	dialTCP secure.DialFunc
 	// probeTime is the time for one round of connections.
 	probeTime time.Duration
 	report    *diagnosis.Report
@@ -41,7 +44,7 @@ func (s *Session) Diagnose(ctx context.Context, props Properties, limit time.Dur
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit/20*19)
 	defer cancel()
-	c := &checkup{kafkaTransport: t, props: props, probeTime: limit / 4, report: diagnosis.NewReport()}
+	c := &checkup{kafkaTransport: t, props: props, dialTCP: s.DialContext, probeTime: limit / 4, report: diagnosis.NewReport()}
 	probes := c.probeAll(ctx, t.addresses)
 	defer func() {
 		for _, p := range probes {

@@ -30,9 +30,9 @@ func (c *checkup) explain(ctx context.Context, address string, err error) error 
 	protocol := strings.ToUpper(c.props["security.protocol"])
 	usesTLS, usesSASL := strings.Contains(protocol, "SSL"), strings.Contains(protocol, "SASL")
 	switch {
-	case !usesTLS && speaksTLS(ctx, address):
+	case !usesTLS && c.speaksTLS(ctx, address):
 		return wrongProtocol("requires TLS, which this client does not use")
-	case usesTLS && c.mechanisms(ctx, new(net.Dialer).DialContext, address) != nil:
+	case usesTLS && c.mechanisms(ctx, c.dialTCP, address) != nil:
 		return wrongProtocol("does not use TLS, but this client does")
 	case !usesSASL:
 		if offered := c.mechanisms(ctx, c.dial, address); len(offered) > 0 {
@@ -43,11 +43,14 @@ func (c *checkup) explain(ctx context.Context, address string, err error) error 
 }
 
 // speaksTLS trusts no certificate, so the handshake never completes.
-func speaksTLS(ctx context.Context, address string) bool {
-	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}).DialContext(ctx, "tcp", address)
-	if err == nil {
-		conn.Close()
+func (c *checkup) speaksTLS(ctx context.Context, address string) bool {
+	conn, err := c.dialTCP(ctx, "tcp", address)
+	if err != nil {
+		return false
 	}
+	defer conn.Close()
+	host, _, _ := net.SplitHostPort(address)
+	err = tls.Client(conn, &tls.Config{ServerName: host, RootCAs: x509.NewCertPool()}).HandshakeContext(ctx)
 	_, showedCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	return showedCertificate
 }

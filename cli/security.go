@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"strings"
 	"sync/atomic"
 
@@ -54,13 +53,13 @@ func (s *Session) tokenSource(props Properties) (*tokensource.Source, error) {
 // dialer makes short-lived connections with the TLS and SASL of the properties.
 func (s *Session) dialer(props Properties) (secure.DialFunc, error) {
 	if !secure.UsesTokens(props) {
-		return secure.ClientDialer(props, new(net.Dialer).DialContext)
+		return secure.ClientDialer(props, s.DialContext)
 	}
 	tokens, err := s.tokenSource(props)
 	if err != nil {
 		return nil, err
 	}
-	return secure.ClientDialerWithTokens(props, tokens.Mechanism(), new(net.Dialer).DialContext)
+	return secure.ClientDialerWithTokens(props, tokens.Mechanism(), s.DialContext)
 }
 
 // securityOptions makes a client connect with the TLS and SASL of the properties. others are the client's other options.
@@ -79,7 +78,7 @@ func (s *Session) securityOptions(ctx context.Context, props Properties, others 
 		props = maps.Clone(props)
 		props["security.protocol"] = strings.Replace(strings.ToUpper(props["security.protocol"]), "SASL_", "", 1)
 	}
-	dial, err := secure.ClientDialer(props, (&net.Dialer{Timeout: connectTime}).DialContext)
+	dial, err := secure.ClientDialer(props, s.dialInTime)
 	return append(opts, kgo.Dialer(watchRejections(limitResponses(dial, others), others))), err
 }
 

@@ -1,17 +1,23 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/gregor-broker/gregor/broker/secure"
 )
 
 // Session is what a command has of the outside world.
 type Session struct {
 	In       io.Reader
 	Out, Err io.Writer
+	// Dial opens the TCP connections to brokers and registries. Nil stands for the operating system's network.
+	Dial secure.DialFunc
 	// Properties reads a file in the format of Java's properties.
 	Properties func(path string) (map[string]string, error)
 	// Login supplies sasl.jaas.config where the properties lack it. It may be nil.
@@ -33,6 +39,21 @@ type Session struct {
 // that Out or Err may be.
 func Standard(properties func(path string) (map[string]string, error)) *Session {
 	return &Session{In: os.Stdin, Out: forTerminal(os.Stdout), Err: forTerminal(os.Stderr), Properties: properties}
+}
+
+// DialContext opens a TCP connection on the session's network.
+func (s *Session) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if s.Dial != nil {
+		return s.Dial(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// dialInTime is DialContext for callers whose context may have no deadline.
+func (s *Session) dialInTime(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	return s.DialContext(ctx, network, address)
 }
 
 // Interactive says that a person types at a terminal and reads at one.

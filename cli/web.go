@@ -59,7 +59,7 @@ func (s *Session) LoadWithLogin(path string) (Properties, error) {
 
 // NewWeb takes HOST:PORT or a URL. It logs in with the user and password of sasl.jaas.config, or with an
 // OAuth token. An https URL is trusted as the keys ssl.* say.
-func NewWeb(address string, props Properties) (*Web, error) {
+func (s *Session) NewWeb(address string, props Properties) (*Web, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
@@ -87,7 +87,7 @@ func NewWeb(address string, props Properties) (*Web, error) {
 		maps.Copy(way, props)
 		way["security.protocol"] = "SSL"
 	}
-	dial, err := secure.ClientDialer(way, (&net.Dialer{Timeout: connectTime}).DialContext)
+	dial, err := secure.ClientDialer(way, s.dialInTime)
 	if err != nil {
 		return nil, err
 	}

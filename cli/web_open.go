@@ -100,14 +100,14 @@ func (s *Session) webAt(ctx context.Context, address string, props Properties) (
 	if err != nil {
 		return nil, err
 	}
-	w, err := NewWeb(address, props)
+	w, err := s.NewWeb(address, props)
 	if err != nil {
 		return nil, fmt.Errorf("--http or --config: %w", err)
 	}
 	if strings.Contains(address, "://") || schemeFor(props) != "https" {
 		return w, nil
 	}
-	secured, err := NewWeb("https://"+address, props)
+	secured, err := s.NewWeb("https://"+address, props)
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}

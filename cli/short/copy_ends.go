@@ -58,7 +58,7 @@ func (e *copyEnd) chooseTarget(cmd *cobra.Command, source *copyEnd) (err error) 
 	}
 	f, shared := e.flags, source.flags.session
 	// The login of a JAAS file in the environment is the source's.
-	f.session = &cli.Session{Out: shared.Out, Err: shared.Err, Properties: shared.Properties, Unreachable: shared.Unreachable, Lost: shared.Lost}
+	f.session = &cli.Session{Out: shared.Out, Err: shared.Err, Dial: shared.Dial, Properties: shared.Properties, Unreachable: shared.Unreachable, Lost: shared.Lost}
 	f.output, f.timeout, f.optionPrefix = source.flags.output, source.flags.timeout, targetPrefix
 	if e.props, err = f.properties(); err == nil && f.serversSource == serversByDefault {
 		err = errors.New("name its brokers with --target-cluster or --target-brokers, or in the file of --target-config")

@@ -90,7 +90,7 @@ func (p *producer) openCopier(ctx context.Context, openTarget func() (*schemas.R
 // openSourceRegistry opens an address, or the registry of a named cluster. Neither gets the credentials of the target.
 func (f *flags) openSourceRegistry(ctx context.Context, nameOrURL string) (*schemas.Registry, error) {
 	if strings.Contains(nameOrURL, ":") {
-		return schemas.Open(cli.Properties{schemas.URLProperty: nameOrURL}, f.timeout)
+		return schemas.Open(f.session, cli.Properties{schemas.URLProperty: nameOrURL}, f.timeout)
 	}
 	source := &flags{session: f.session, output: f.output, timeout: f.timeout, given: f.given, clusterName: nameOrURL}
 	var err error

@@ -37,7 +37,7 @@ func (r *registryFlag) open(ctx context.Context) (*schemas.Registry, error) {
 		return nil, err
 	}
 	if props[schemas.URLProperty] = cmp.Or(r.address, props[schemas.URLProperty]); props[schemas.URLProperty] != "" {
-		return schemas.Open(props, r.timeout)
+		return schemas.Open(r.session, props, r.timeout)
 	}
 	cluster, err := r.clusterID(ctx, props)
 	if err != nil {
@@ -45,7 +45,7 @@ func (r *registryFlag) open(ctx context.Context) (*schemas.Registry, error) {
 	}
 	first, _, _ := strings.Cut(props["bootstrap.servers"], ",")
 	host, _, _ := net.SplitHostPort(strings.TrimSpace(first[strings.LastIndexByte(first, '/')+1:])) // after PLAINTEXT://
-	return schemas.Discover(ctx, net.JoinHostPort(host, defaultRegistryPort), cluster, r.timeout)
+	return schemas.Discover(ctx, r.session, net.JoinHostPort(host, defaultRegistryPort), cluster, r.timeout)
 }
 
 // clusterID asks the brokers over a connection of its own.

@@ -15,6 +15,8 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/commandtest"
 )
 
 // run runs a command line and returns what it printed.
@@ -120,20 +122,20 @@ func TestStreamsApplication(t *testing.T) {
 // TestMemberOfANewGroup: a broker lets the first member of a group wait for
 // others, for as long as Kafka's default says. The records come after that.
 func TestMemberOfANewGroup(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t, brokertest.With("group.initial.rebalance.delay.ms", "3000"))
-	if _, _, err := run(t, b.Addr(), "1\n2\n3\n4\n5\n", "produce numbers"); err != nil {
-		t.Fatal(err)
-	}
-	out, _, err := run(t, b.Addr(), "", "consume numbers -g tour -n 3")
-	if err != nil || out != "1\n2\n3\n" {
-		t.Errorf("printed %q, error %v", out, err)
-	}
-	// Nobody gets partitions within this time.
-	out, _, err = run(t, b.Addr(), "", "consume numbers -g late -n 3 --timeout 1s")
-	if want := "the group gave this member no partitions within 1s (--timeout)"; err == nil || err.Error() != want || out != "" {
-		t.Errorf("printed %q, error %v; want error %s", out, err, want)
-	}
+	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		if _, _, err := commandtest.Run(t, c.Node(1), "1\n2\n3\n4\n5\n", "produce numbers"); err != nil {
+			t.Fatal(err)
+		}
+		out, _, err := commandtest.Run(t, c.Node(1), "", "consume numbers -g tour -n 3")
+		if err != nil || out != "1\n2\n3\n" {
+			t.Errorf("printed %q, error %v", out, err)
+		}
+		// Nobody gets partitions within this time.
+		out, _, err = commandtest.Run(t, c.Node(1), "", "consume numbers -g late -n 3 --timeout 1s")
+		if want := "the group gave this member no partitions within 1s (--timeout)"; err == nil || err.Error() != want || out != "" {
+			t.Errorf("printed %q, error %v; want error %s", out, err, want)
+		}
+	})
 }
 
 // TestRecordsThatAreNoText are whole in JSON.

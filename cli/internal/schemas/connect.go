@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -44,7 +43,7 @@ func ParseURLs(list string) (urls []*url.URL, _ error) {
 
 // Open prepares a client for the registry that the user has named in URLProperty. The other properties are those of
 // Confluent's serializers. The client uses no proxy and follows no redirect, so credentials reach no other address.
-func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
+func Open(s *cli.Session, props cli.Properties, timeout time.Duration) (*Registry, error) {
 	urls, err := ParseURLs(props[URLProperty])
 	if err != nil {
 		return nil, err
@@ -59,7 +58,7 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 			tlsProps[strings.TrimPrefix(key, propertyPrefix)] = value
 		}
 	}
-	dialTLS, err := secure.ClientDialer(tlsProps, (&net.Dialer{}).DialContext)
+	dialTLS, err := secure.ClientDialer(tlsProps, s.DialContext)
 	if err != nil {
 		return nil, fmt.Errorf("TLS for the schema registry: %w", err)
 	}
@@ -70,7 +69,7 @@ func Open(props cli.Properties, timeout time.Duration) (*Registry, error) {
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	transport := &failover{addresses: urls, retries: int(retries), client: &http.Client{
 		Timeout:       timeout,
-		Transport:     &http.Transport{DialTLSContext: dialTLS, DisableKeepAlives: true},
+		Transport:     &http.Transport{DialContext: s.DialContext, DialTLSContext: dialTLS, DisableKeepAlives: true},
 		CheckRedirect: noRedirect,
 	}}
 	if props[RetriesProperty] == "" { // a user who names a number of retries gets all of them
@@ -117,8 +116,8 @@ func credentials(props cli.Properties) ([]sr.ClientOpt, error) {
 
 // Discover tries an address that the user has not named, so it sends no credentials. The registry must say that it belongs
 // to the cluster, because the ids of another registry mean other schemas.
-func Discover(ctx context.Context, address, clusterID string, timeout time.Duration) (*Registry, error) {
-	r, err := Open(cli.Properties{URLProperty: address, RetriesProperty: "0"}, timeout) // most often, nothing listens there
+func Discover(ctx context.Context, s *cli.Session, address, clusterID string, timeout time.Duration) (*Registry, error) {
+	r, err := Open(s, cli.Properties{URLProperty: address, RetriesProperty: "0"}, timeout) // most often, nothing listens there
 	if err != nil {
 		return nil, err
 	}
@@ -132,5 +131,5 @@ func Discover(ctx context.Context, address, clusterID string, timeout time.Durat
 	if identity.Scope.Clusters["kafka-cluster"] != clusterID {
 		return nil, fmt.Errorf("the schema registry at %s belongs to another cluster; %s", address, remedy)
 	}
-	return Open(cli.Properties{URLProperty: address}, timeout)
+	return Open(s, cli.Properties{URLProperty: address}, timeout)
 }

@@ -14,7 +14,7 @@ import (
 
 func fetchSchema(t *testing.T, props cli.Properties) (string, error) {
 	t.Helper()
-	r, err := Open(props, time.Minute)
+	r, err := Open(new(cli.Session), props, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestDiscoverWantsTheRegistryOfTheCluster(t *testing.T) {
 	}))
 	defer server.Close()
 	for cluster, want := range map[string]string{"one": "<nil>", "two": "belongs to another cluster"} {
-		if _, err := Discover(t.Context(), server.URL, cluster, time.Minute); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := Discover(t.Context(), new(cli.Session), server.URL, cluster, time.Minute); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", cluster, err)
 		}
 	}

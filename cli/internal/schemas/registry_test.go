@@ -34,7 +34,7 @@ func TestSubjectsAreListedInPages(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	registry, err := Open(cli.Properties{URLProperty: server.URL}, time.Minute)
+	registry, err := Open(new(cli.Session), cli.Properties{URLProperty: server.URL}, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

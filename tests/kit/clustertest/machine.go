@@ -35,6 +35,11 @@ func (m Machine) check(err error) {
 	}
 }
 
+// DialContext fits kgo.Dialer and cli.Session. The caller closes the connection.
+func (m Machine) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return m.network.DialContext(ctx, network, address)
+}
+
 // Dial opens a TCP connection.
 func (m Machine) Dial(address string) net.Conn {
 	m.t.Helper()

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/internal/overlap"
@@ -39,7 +39,7 @@ func (w waiting) Figure() measure {
 // lagFigure is a lag in records. If it is incomplete, it counts only the partitions whose lag is certain, and AtMost is false.
 type lagFigure struct {
 	figure
-	// AtMost is that of grouplag.Lag.
+	// AtMost is that of records.Lag.
 	AtMost bool
 }
 
@@ -70,7 +70,7 @@ type groupLine struct {
 }
 
 // Committed says whether Offset means anything.
-func (l *groupLine) Committed() bool { return l.Offset != grouplag.NoOffset }
+func (l *groupLine) Committed() bool { return l.Offset != records.NoOffset }
 
 func (l *groupLine) firstUnread() lag.Position {
 	offset := max(l.Offset, l.Span.Start)
@@ -92,7 +92,7 @@ func (v *visit) addLines(g *groupRow, d *requests.Group, committed map[partition
 	lines := map[partition]*groupLine{}
 	line := func(p partition) *groupLine {
 		if lines[p] == nil {
-			lines[p] = &groupLine{partition: p, place: place{grouplag.NoOffset, -1}, HasPlace: committed != nil}
+			lines[p] = &groupLine{partition: p, place: place{records.NoOffset, -1}, HasPlace: committed != nil}
 		}
 		return lines[p]
 	}
@@ -171,7 +171,7 @@ func (v *visit) countUnread(rows []groupRow) {
 			if l.Span, l.Known = spans[l.partition]; !l.Known || !l.HasPlace {
 				continue
 			}
-			unread := grouplag.Of(l.Offset, l.Span.Start, l.Span.Due())
+			unread := records.LagOf(l.Offset, l.Span.Start, l.Span.Due())
 			if l.ShareLag >= 0 {
 				unread = unread.OfShareGroup(l.ShareLag, l.Span.Waiting)
 			}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
 )
@@ -82,7 +82,7 @@ func (g *groupExam) abandoned(topic string) bool {
 
 func (g *groupExam) backlogAt(at lag.Position, bounds, unread map[lag.Position]lag.Unread) (_ backlog, hasRecords bool) {
 	first, log := unread[at], bounds[lag.EndOf(at.Topic, at.Partition)]
-	b := backlog{Position: at, records: grouplag.Of(at.Offset, log.Start, log.End).Records, logStart: log.Start, atTransaction: first.AtOpenTransaction}
+	b := backlog{Position: at, records: records.LagOf(at.Offset, log.Start, log.End).Records, logStart: log.Start, atTransaction: first.AtOpenTransaction}
 	if age, known := first.Age(g.now); known {
 		b.age = age
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/coordinator/group"
@@ -109,8 +110,8 @@ func addLag(sample map[curves.Key]int64, g group.Progress, bounds lag.Bounds) {
 		key := curves.Key{Measure: curves.Lag, Topic: at.Topic, Group: g.Group}
 		if of, ok := bounds[lag.EndOf(at.Topic, at.Partition)]; !ok {
 			sample[key] = curves.Unknown
-		} else if of.End > at.Offset && sample[key] != curves.Unknown {
-			sample[key] += of.End - at.Offset
+		} else if behind := records.LagOf(at.Offset, of.Start, of.End).Records; behind > 0 && sample[key] != curves.Unknown {
+			sample[key] += behind
 		}
 	}
 	for at := range lag.Positions(g.Committed) {

@@ -5,12 +5,9 @@ import (
 	"iter"
 	"net/http"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/broker"
-	"github.com/gregor-broker/gregor/broker/peer"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metrics"
 	"github.com/gregor-broker/gregor/metrics/kafkanames"
 )
@@ -19,7 +16,7 @@ import (
 func (n *Node) kafkaMetrics(o *Options, server *broker.Metrics) http.Handler {
 	return kafkanames.New(kafkanames.Source{
 		NodeID: n.id, Image: n.controller.Image, Partitions: n.partitions, Logs: n.logs,
-		Groups: n.groupProgress, GroupCounts: n.groupCounts, Ends: n.partitionEnds, Lag: n.lagMeter(),
+		Groups: n.groupProgress, GroupCounts: n.groupCounts, Lag: n.lagMeter(),
 		OtherGroups: n.unwatchedGroups, Census: n.census.Report, Counters: n.validation.Counters,
 		Requests: server.Requests, Latencies: server.Latencies, Connections: n.server.Connections,
 		UncleanElections: n.controller.UncleanElections, Copier: n.tier.copier, Reader: n.tier.reader, Backup: n.backup, Now: o.Now,
@@ -54,38 +51,4 @@ func (n *Node) groupCounts() map[group.Kind]int {
 		}
 	})
 	return counts
-}
-
-// partitionEnds asks another broker for the high watermarks of partitions that it leads.
-func (n *Node) partitionEnds(ctx context.Context, leader int32, of map[string][]int32) map[string]map[int32]int64 {
-	const latest = -1
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.SetVersion(peer.ListOffsetsVersion)
-	req.ReplicaID = -1 // a reader, which is told the high watermark
-	for topic, partitions := range of {
-		t := kmsg.NewListOffsetsRequestTopic()
-		t.Topic = topic
-		for _, index := range partitions {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = index, latest
-			delayed.ListWaiting(&p)
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := n.peers.Request(ctx, leader, req)
-	if err != nil {
-		n.log.Debug().Err(err).Int32("broker", leader).Msg("the lag of some groups is not known")
-		return nil
-	}
-	ends := make(map[string]map[int32]int64, len(of))
-	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-		ends[t.Topic] = make(map[int32]int64, len(t.Partitions))
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				ends[t.Topic][p.Partition] = p.Offset
-			}
-		}
-	}
-	return ends
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -152,6 +152,6 @@ func OfStreamsGroup(d *StreamsGroup) *Group {
 
 // TaskInputs are the partitions that some tasks of a Streams group read, in order.
 func TaskInputs(g *StreamsGroup, tasks []kmsg.TaskIDs) []protocol.TopicPartition {
-	inputs := grouplag.TaskInputs(g.Topology, tasks)
+	inputs := records.TaskInputs(g.Topology, tasks)
 	return partitionsOf(slices.Collect(maps.Keys(inputs)), func(topic string) (string, []int32) { return topic, inputs[topic] })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregor-broker/gregor/admin/grouplag"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cli"
 )
@@ -90,11 +90,11 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.
 	rows := []lagRow{}
 	for _, p := range all {
 		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Waiting: admin.Waiting(p), Member: owners[p].ID, Host: owners[p].Host}
-		offset := int64(grouplag.NoOffset)
+		offset := int64(records.NoOffset)
 		if o, ok := committed[p]; ok {
 			row.Offset, offset = &o.At, o.At
 		}
-		lag := grouplag.Of(offset, starts[p], row.due())
+		lag := records.LagOf(offset, starts[p], row.due())
 		if unfinished := committed[p].ShareLag; unfinished != nil {
 			lag = lag.OfShareGroup(*unfinished, row.Waiting)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -131,11 +132,11 @@ func (t Trend) after(now time.Time, g group.Progress, bounds map[lag.Position]la
 			wait.lostUpTo = log.Start
 		}
 		next.Waiting[at] = wait
-		total += max(0, log.End-at.Offset)
+		total += records.LagOf(at.Offset, log.Start, log.End).Records
 	}
 	for topic, partition := range g.Unattended {
 		log := bounds[lag.EndOf(topic, partition)]
-		total += log.End - log.Start
+		total += records.LagOf(records.NoOffset, log.Start, log.End).Records
 	}
 	if next.offsetSum < t.offsetSum && next.offsetCount == t.offsetCount { // the sum also falls when offsets are deleted
 		next.Rewound = now

@@ -2,9 +2,9 @@ package kafkanames
 
 import (
 	"net"
-	"slices"
 	"strconv"
 
+	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 )
@@ -122,9 +122,9 @@ func (c *Collector) traffic(out *series) {
 	}
 }
 
-// partitions tells of the partitions that this broker leads, and returns where they end.
-func (c *Collector) partitions(out *series, img *metadata.Image) map[string]map[int32]int64 {
-	ends := map[string]map[int32]int64{}
+// partitions tells of the partitions that this broker leads, and returns the bounds of those without a delay.
+func (c *Collector) partitions(out *series, img *metadata.Image) lag.Bounds {
+	bounds := lag.Bounds{}
 	labels := []string{"topic", "partition"}
 	for p, s := range c.s.Partitions.Snapshots {
 		if s.Err != nil {
@@ -136,10 +136,9 @@ func (c *Collector) partitions(out *series, img *metadata.Image) map[string]map[
 		if !s.IsLeader {
 			continue
 		}
-		if ends[tp.Topic] == nil {
-			ends[tp.Topic] = map[int32]int64{}
+		if !hasDelay(img, tp.Topic) { // an autoscaler must not start consumers for records that wait
+			bounds[lag.EndOf(tp.Topic, tp.Partition)] = lag.Unread{Start: s.LogStart, End: s.HighWatermark}
 		}
-		ends[tp.Topic][tp.Partition] = s.HighWatermark
 		if tp.Partition == 0 {
 			if t := img.Topic(tp.Topic); t != nil {
 				out.gauge("kafka_topic_partitions", "Partitions of the topic.", float64(len(t.Partitions)), []string{"topic"}, tp.Topic)
@@ -164,23 +163,5 @@ func (c *Collector) partitions(out *series, img *metadata.Image) map[string]map[
 		tp := l.TopicPartition()
 		out.gauge("kafka_log_log_size", "Bytes of this broker's replica.", float64(l.Size()), labels, tp.Topic, itoa(tp.Partition))
 	}
-	return ends
-}
-
-// leaderOf is who leads a partition, -1 if nobody does or it is not there.
-func leaderOf(img *metadata.Image, topic string, partition int32) int32 {
-	t := img.Topic(topic)
-	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
-		return metadata.NoLeader
-	}
-	return t.Partitions[partition].Leader
-}
-
-func sorted(m map[int32]int64) []int32 {
-	out := make([]int32, 0, len(m))
-	for p := range m {
-		out = append(out, p)
-	}
-	slices.Sort(out)
-	return out
+	return bounds
 }

@@ -41,9 +41,6 @@ type Source struct {
 	// GroupCounts counts all groups.
 	GroupCounts func() map[group.Kind]int
 	Lag         lag.Meter
-	// Ends asks another broker for the high watermarks of partitions that it leads. Partitions for
-	// which the broker does not respond are missing from the result.
-	Ends func(ctx context.Context, leader int32, of map[string][]int32) map[string]map[int32]int64
 	// Requests counts the requests of each API, Connections those open by listener.
 	Requests    iter.Seq2[string, int64]
 	Connections func() map[string]int
@@ -102,8 +99,7 @@ func (c *Collector) collect(out *series) {
 		c.s.Counters(out.counter)
 	}
 	classicGroups(out, c.s.GroupCounts())
-	ends := c.partitions(out, img)
-	c.groups(out, img, ends)
+	c.groups(out, c.partitions(out, img))
 }
 
 // series sends metrics to a page, or else to a channel. For the channel it keeps the description of

@@ -8,59 +8,43 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// groups tells how far the groups are that this broker coordinates. Where the partitions end
-// that other brokers lead, these are asked, once each.
-func (c *Collector) groups(out *series, img *metadata.Image, ends map[string]map[int32]int64) {
+// groups tells how far the groups are that this broker coordinates. bounds has the partitions that are known without asking.
+func (c *Collector) groups(out *series, bounds lag.Bounds) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	groups := c.s.Groups(ctx)
+	all := groupSet{held: groups, bounds: bounds}
 	var asking sync.WaitGroup
-	asking.Go(func() { c.askOthers(ctx, img, groups, ends) })
-	all := groupSet{img: img, held: groups, bounds: lag.Bounds{}}
-	c.addBounds(ctx, img, groups, all.bounds)
-	all.unread = c.s.Lag.Measure(ctx, all.positions(groups))
+	asking.Go(func() { c.addBounds(ctx, groups, bounds) })
+	all.unread = c.s.Lag.Measure(ctx, positions(groups))
 	asking.Wait()
 
 	if c.s.OtherGroups != nil {
 		all.others = c.s.OtherGroups(groups)
 		left := timeBudget(scrapeTimeout)
 		for some := range all.others {
-			left.spend(func(ctx context.Context) {
-				c.askOthers(ctx, img, some, ends)
-				c.addBounds(ctx, img, some, all.bounds)
-			})
+			left.spend(func(ctx context.Context) { c.addBounds(ctx, some, bounds) })
 		}
 		all.measure = func(some []group.Progress) (found map[lag.Position]lag.Unread) {
-			left.spend(func(ctx context.Context) { found = c.s.Lag.Measure(ctx, all.positions(some)) })
+			left.spend(func(ctx context.Context) { found = c.s.Lag.Measure(ctx, positions(some)) })
 			return found
 		}
 	}
-	groupSeries(out, all, ends, c.s.Now())
+	groupSeries(out, all, c.s.Now())
 }
 
-// addBounds looks up the partitions in which stopped groups have no offset, and those of topics with a delay.
-func (c *Collector) addBounds(ctx context.Context, img *metadata.Image, groups []group.Progress, bounds lag.Bounds) {
+// addBounds asks the leaders for the partitions of the groups that bounds lacks, once each.
+func (c *Collector) addBounds(ctx context.Context, groups []group.Progress, bounds lag.Bounds) {
 	missing := map[lag.Position]bool{}
-	need := func(topic string, p int32) {
-		if _, known := bounds[lag.EndOf(topic, p)]; !known {
-			missing[lag.EndOf(topic, p)] = true
-		}
-	}
-	for _, g := range groups {
-		for topic, p := range g.Unattended {
-			need(topic, p)
-		}
-		for topic, offsets := range g.Committed {
-			if hasDelay(img, topic) {
-				for p := range offsets {
-					need(topic, p)
-				}
-			}
+	for at := range eachPosition(groups) {
+		if _, known := bounds[lag.EndOf(at.Topic, at.Partition)]; !known {
+			missing[lag.EndOf(at.Topic, at.Partition)] = true
 		}
 	}
 	if len(missing) > 0 {
@@ -89,11 +73,9 @@ func (b *timeBudget) spend(wait func(context.Context)) {
 
 // groupSet has the groups of a scrape. Usually all are held in memory, and others is nil or empty.
 type groupSet struct {
-	img  *metadata.Image
 	held []group.Progress
 	// unread belongs to the held groups.
 	unread map[lag.Position]lag.Unread
-	// bounds are those of the partitions in which a stopped group has no offset, and of topics with a delay.
 	bounds lag.Bounds
 	// others are read again for each name, and measure looks up their positions.
 	others  iter.Seq[[]group.Progress]
@@ -113,16 +95,34 @@ func (s groupSet) eachOther(do func([]group.Progress)) {
 	}
 }
 
+// atLogStart is the position of a group without an offset. A leader takes a deleted offset for its first one.
+func atLogStart(topic string, partition int32) lag.Position {
+	return lag.Position{Topic: topic, Partition: partition}
+}
+
+// eachPosition yields where the groups are, with repetitions.
+func eachPosition(groups []group.Progress) iter.Seq[lag.Position] {
+	return func(yield func(lag.Position) bool) {
+		for _, g := range groups {
+			for at := range lag.Positions(g.Committed) {
+				if !yield(at) {
+					return
+				}
+			}
+			for topic, p := range g.Unattended {
+				if !yield(atLogStart(topic, p)) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // positions are the distinct offsets at which groups are.
-func (s groupSet) positions(groups []group.Progress) []lag.Position {
+func positions(groups []group.Progress) []lag.Position {
 	distinct := map[lag.Position]bool{}
-	for _, g := range groups {
-		for at := range lag.Positions(g.Committed) {
-			distinct[at] = true
-		}
-		for topic, p := range g.Unattended {
-			distinct[s.bounds.StartOf(topic, p)] = true
-		}
+	for at := range eachPosition(groups) {
+		distinct[at] = true
 	}
 	return slices.Collect(maps.Keys(distinct))
 }
@@ -150,7 +150,7 @@ func (f figure) each(g group.Progress, topic string, do func(partition int32, va
 
 // groupSeries walks the groups once for each name. There are three series for each committed offset,
 // which are too many to hold in memory.
-func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now time.Time) {
+func groupSeries(out *series, all groupSet, now time.Time) {
 	out.byName()
 	labels := []string{"consumergroup", "topic", "partition"}
 	all.each(func(groups []group.Progress) {
@@ -184,20 +184,11 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 		}
 	}
 	offset := figure{committed: func(at lag.Position) (float64, bool) { return float64(at.Offset), true }}
-	behind := figure{
-		committed: func(at lag.Position) (float64, bool) {
-			end, known := ends[at.Topic][at.Partition]
-			if hasDelay(all.img, at.Topic) { // an autoscaler must not start consumers for records that wait
-				log, found := all.bounds[lag.EndOf(at.Topic, at.Partition)]
-				end, known = log.End, found
-			}
-			return float64(max(end-at.Offset, 0)), known // The watermark may have been read before the group went on.
-		},
-		unattended: func(topic string, p int32) (float64, bool) {
-			log, known := all.bounds[lag.EndOf(topic, p)]
-			return float64(log.End - log.Start), known
-		},
+	lagAt := func(at lag.Position) (float64, bool) {
+		log, known := all.bounds[lag.EndOf(at.Topic, at.Partition)]
+		return float64(records.LagOf(at.Offset, log.Start, log.End).Records), known
 	}
+	behind := figure{lagAt, func(topic string, p int32) (float64, bool) { return lagAt(atLogStart(topic, p)) }}
 	all.each(func(groups []group.Progress) {
 		eachOffset(groups, "kafka_consumergroup_current_offset", "Offset that the group committed.", offset)
 	})
@@ -217,51 +208,9 @@ func groupSeries(out *series, all groupSet, ends map[string]map[int32]int64, now
 			age, ok := first.Age(now)
 			return age.Seconds(), ok && responded
 		}
-		ageAtStart := func(topic string, p int32) (float64, bool) { return ageAt(all.bounds.StartOf(topic, p)) }
+		ageAtStart := func(topic string, p int32) (float64, bool) { return ageAt(atLogStart(topic, p)) }
 		eachOffset(groups, "gregor_group_lag_seconds", help, figure{ageAt, ageAtStart})
 	}
 	ages(all.held, all.unread)
 	all.eachOther(func(groups []group.Progress) { ages(groups, all.measure(groups)) })
-}
-
-// askOthers adds to ends what the groups need of partitions that others lead.
-func (c *Collector) askOthers(ctx context.Context, img *metadata.Image, groups []group.Progress, ends map[string]map[int32]int64) {
-	ask := map[int32]map[string]map[int32]int64{} // leader, topic, partition
-	for i := range groups {
-		for topic, committed := range groups[i].Committed {
-			for p := range committed {
-				leader := leaderOf(img, topic, p)
-				if _, known := ends[topic][p]; known || leader < 0 || leader == c.s.NodeID {
-					continue
-				}
-				if ask[leader] == nil {
-					ask[leader] = map[string]map[int32]int64{}
-				}
-				if ask[leader][topic] == nil {
-					ask[leader][topic] = map[int32]int64{}
-				}
-				ask[leader][topic][p] = 0
-			}
-		}
-	}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for leader, topics := range ask {
-		asking.Go(func() {
-			of := make(map[string][]int32, len(topics))
-			for topic, partitions := range topics {
-				of[topic] = sorted(partitions)
-			}
-			response := c.s.Ends(ctx, leader, of)
-			mu.Lock()
-			defer mu.Unlock()
-			for topic, partitions := range response {
-				if ends[topic] == nil {
-					ends[topic] = map[int32]int64{}
-				}
-				maps.Copy(ends[topic], partitions)
-			}
-		})
-	}
-	asking.Wait()
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/metadata"
 )
 
 func TestPageIsPrometheusText(t *testing.T) {
@@ -31,7 +31,7 @@ func TestPageIsPrometheusText(t *testing.T) {
 			out.gauge("first", "A \\ and a\nline.", 1, []string{"topic"}, topic)
 			out.counter("second_total", "Second.", 2, []string{"topic"}, topic)
 		}
-		groupSeries(out, groupSet{img: metadata.Empty(), held: groups}, map[string]map[int32]int64{"t": {0: 10}}, time.Now())
+		groupSeries(out, groupSet{held: groups, bounds: lag.Bounds{lag.EndOf("t", 0): {End: 10}}}, time.Now())
 	})
 	body, err := gzip.NewReader(w.Body)
 	if err != nil {
@@ -62,9 +62,9 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 }
 
 func TestGroupSeriesAreNotHeldInMemory(t *testing.T) {
-	committed := map[string]map[int32]int64{"orders": {}}
+	committed, bounds := map[string]map[int32]int64{"orders": {}}, lag.Bounds{}
 	for p := range int32(200) {
-		committed["orders"][p] = 1
+		committed["orders"][p], bounds[lag.EndOf("orders", p)] = 1, lag.Unread{End: 1}
 	}
 	for _, n := range []int{50, 500} {
 		groups := make([]group.Progress, n)
@@ -74,7 +74,7 @@ func TestGroupSeriesAreNotHeldInMemory(t *testing.T) {
 		var written byteCounter
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		groupSeries(&series{page: newPage(&written)}, groupSet{img: metadata.Empty(), held: groups}, committed, time.Now())
+		groupSeries(&series{page: newPage(&written)}, groupSet{held: groups, bounds: bounds}, time.Now())
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > uint64(written)/5 {
 			t.Errorf("%d groups: %d bytes allocated for a page of %d", n, took, written)

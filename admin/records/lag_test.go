@@ -1,4 +1,4 @@
-package grouplag
+package records
 
 import "testing"
 
@@ -14,7 +14,7 @@ func TestLag(t *testing.T) {
 		"no offset":             {NoOffset, 10, 50, Lag{40, true}},
 		"no offset, no records": {NoOffset, 50, 50, Lag{}},
 	} {
-		got := Of(c.committed, c.start, c.end)
+		got := LagOf(c.committed, c.start, c.end)
 		if got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}

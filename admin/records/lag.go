@@ -1,5 +1,4 @@
-// Package grouplag calculates a group's lag in records, for the commands, the console and the doctor.
-package grouplag
+package records
 
 // NoOffset stands for the committed offset of a partition that has none.
 const NoOffset = -1
@@ -12,9 +11,9 @@ type Lag struct {
 	AtMost bool
 }
 
-// Of returns the lag in one partition. Deleted records do not count, because the group can no longer read them. In a topic with
+// LagOf returns the lag in one partition. Deleted records do not count, because the group can no longer read them. In a topic with
 // a delay, logEnd is the due offset.
-func Of(committed, logStart, logEnd int64) Lag {
+func LagOf(committed, logStart, logEnd int64) Lag {
 	records := max(0, logEnd-max(committed, logStart))
 	return Lag{Records: records, AtMost: committed < 0 && records > 0}
 }

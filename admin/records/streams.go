@@ -1,4 +1,4 @@
-package grouplag
+package records
 
 import (
 	"slices"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-broker/gregor/cmd/gregor/internal/markdown"
+	"github.com/gregor-broker/gregor/cli/markdown"
 	"github.com/gregor-broker/gregor/internal/manual"
 )
 

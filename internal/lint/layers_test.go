@@ -31,7 +31,7 @@ var heavyLibraries = map[string][]string{
 	"google.golang.org/grpc":             etcdUsers,
 	"github.com/Azure":                   {"storage/remote/azblob"},
 	"github.com/minio":                   {"storage/remote/s3"},
-	"github.com/yuin/goldmark":           {"cmd/gregor/internal/markdown"},
+	"github.com/yuin/goldmark":           {"cli/markdown"},
 	"github.com/bufbuild/protocompile":   {"schema/protobuf", "cli"},
 	"github.com/spf13/cobra":             {"cmd", "cli"},
 	"github.com/twmb/franz-go/pkg/kgo":   {"cmd", "cli"},

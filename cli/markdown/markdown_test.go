@@ -11,7 +11,7 @@ import (
 
 func TestEveryPageRendersAndEveryLinkLeadsSomewhere(t *testing.T) {
 	pages := map[string]string{}
-	err := fs.WalkDir(os.DirFS("../../../../docs"), ".", func(name string, _ fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS("../../docs"), ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".md") {
 			return err
 		}

@@ -3,11 +3,29 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/gregor-broker/gregor/internal/text"
 )
+
+// modules are the classes that login entries may name: what stands there in Java is
+// code to load, and here one of these (CVE-2023-25194).
+var modules = map[string]string{
+	Plain:       "org.apache.kafka.common.security.plain.PlainLoginModule",
+	ScramSHA256: "org.apache.kafka.common.security.scram.ScramLoginModule",
+	ScramSHA512: "org.apache.kafka.common.security.scram.ScramLoginModule",
+	OAuthBearer: "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+}
+
+// LoginModule is the class that sasl.jaas.config names for a mechanism, "" for one that is not
+// supported.
+func LoginModule(mechanism string) string { return modules[mechanism] }
+
+// Mechanisms returns the supported mechanisms, sorted.
+func Mechanisms() []string { return slices.Sorted(maps.Keys(modules)) }
 
 // LoginEntry is the value of sasl.jaas.config: which module it names, and the
 // options given to it.

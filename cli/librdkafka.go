@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
@@ -21,7 +21,7 @@ func fromLibrdkafka(original Properties) (Properties, error) {
 	if mechanism := take("sasl.mechanisms"); mechanism != "" {
 		props["sasl.mechanism"] = cmp.Or(props["sasl.mechanism"], mechanism)
 	}
-	module := secure.LoginModule(strings.ToUpper(strings.TrimSpace(props["sasl.mechanism"])))
+	module := auth.LoginModule(strings.ToUpper(strings.TrimSpace(props["sasl.mechanism"])))
 	if module != "" && props["sasl.username"] != "" && props["sasl.password"] != "" && props["sasl.jaas.config"] == "" {
 		escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 		props["sasl.jaas.config"] = fmt.Sprintf(`%s required username="%s" password="%s";`, module, escape(take("sasl.username")), escape(take("sasl.password")))

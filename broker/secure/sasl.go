@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,15 +36,6 @@ type saslSettings struct {
 	atStart map[string]string
 }
 
-// modules are the classes that login entries may name: what stands there in Java is
-// code to load, and here one of these (CVE-2023-25194).
-var modules = map[string]string{
-	auth.Plain:       "org.apache.kafka.common.security.plain.PlainLoginModule",
-	auth.ScramSHA256: "org.apache.kafka.common.security.scram.ScramLoginModule",
-	auth.ScramSHA512: "org.apache.kafka.common.security.scram.ScramLoginModule",
-	auth.OAuthBearer: "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
-}
-
 // callbackHandlers are the classes that Kafka uses where none is named.
 var callbackHandlers = map[string]string{
 	auth.Plain:       "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
@@ -55,16 +45,12 @@ var callbackHandlers = map[string]string{
 
 const jaasKey = "sasl.jaas.config"
 
-// LoginModule is the class that sasl.jaas.config names for a mechanism, "" for one that is not
-// supported.
-func LoginModule(mechanism string) string { return modules[mechanism] }
-
 // loginEntry is what a listener's sasl.jaas.config says of a mechanism.
 func loginEntry(v *config.Values, listener, mechanism string) (*auth.LoginEntry, error) {
 	key := "listener.name." + strings.ToLower(listener) + "." + strings.ToLower(mechanism) + "." + jaasKey
-	class := modules[mechanism]
+	class := auth.LoginModule(mechanism)
 	if class == "" {
-		return nil, fmt.Errorf("the mechanism %s is not supported: %s are", mechanism, strings.Join(supported(), ", "))
+		return nil, fmt.Errorf("the mechanism %s is not supported: %s are", mechanism, strings.Join(auth.Mechanisms(), ", "))
 	}
 	text, ok := v.OfListener(listener, mechanism, jaasKey)
 	if !ok {
@@ -78,15 +64,6 @@ func loginEntry(v *config.Values, listener, mechanism string) (*auth.LoginEntry,
 		return nil, wrong(key, fmt.Errorf("the module of %s is %s", mechanism, class))
 	}
 	return entry, nil
-}
-
-func supported() []string {
-	var names []string
-	for name := range modules {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 func newSASL(v *config.Values, listener string, o *Options) (*saslSettings, error) {

@@ -18,7 +18,7 @@ import (
 )
 
 func TestReauthenticationOfAListener(t *testing.T) {
-	lines := []string{"sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config=" + modules[auth.Plain] + " required;"}
+	lines := []string{"sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config=" + auth.LoginModule(auth.Plain) + " required;"}
 	for i, prefix := range []string{"", "listener.name.x.", "listener.name.x.plain."} {
 		lines = append(lines, fmt.Sprintf("%sconnections.max.reauth.ms=%d000", prefix, i+1))
 		l := must(NewListener(valuesOf(t, lines...), "X", "SASL_PLAINTEXT", Options{}))
@@ -31,7 +31,7 @@ func TestReauthenticationOfAListener(t *testing.T) {
 func TestDialerLogsInByToken(t *testing.T) {
 	const key = "sasl.mechanism.inter.broker.protocol"
 	v := valuesOf(t, key+"=SCRAM-SHA-256",
-		"listener.name.x.scram-sha-256.sasl.jaas.config="+modules[auth.ScramSHA256]+` required username="id" password="mac" tokenauth="true";`)
+		"listener.name.x.scram-sha-256.sasl.jaas.config="+auth.LoginModule(auth.ScramSHA256)+` required username="id" password="mac" tokenauth="true";`)
 	first, _, err := must(must(NewDialer(v, "X", "SASL_PLAINTEXT", key, nil)).login(t.Context())).Step(nil)
 	if err != nil || !bytes.HasSuffix(first, []byte(",tokenauth=true")) {
 		t.Errorf("%s, %v", first, err)
@@ -39,7 +39,7 @@ func TestDialerLogsInByToken(t *testing.T) {
 }
 
 func TestOwnLoginHoldsOnlyAmongControllersWithoutMetadata(t *testing.T) {
-	entry := must(auth.ParseLoginEntry(modules[auth.ScramSHA256] + ` required username="node" password="right";`))
+	entry := must(auth.ParseLoginEntry(auth.LoginModule(auth.ScramSHA256) + ` required username="node" password="right";`))
 	for _, c := range []struct {
 		nodes             bool
 		cluster, password string
@@ -92,7 +92,7 @@ func TestRefusedTokenIsLoggedWithItsReason(t *testing.T) {
 
 func TestOnlyKafkasOwnCallbackHandlerIsAccepted(t *testing.T) {
 	for class, want := range map[string]bool{"org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler": true, "com.example.Ldap": false} {
-		v := valuesOf(t, "sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config="+modules[auth.Plain]+" required;",
+		v := valuesOf(t, "sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config="+auth.LoginModule(auth.Plain)+" required;",
 			"listener.name.x.plain.sasl.server.callback.handler.class="+class)
 		if _, err := NewListener(v, "X", "SASL_PLAINTEXT", Options{}); (err == nil) != want {
 			t.Errorf("%s: %v", class, err)
@@ -102,7 +102,7 @@ func TestOnlyKafkasOwnCallbackHandlerIsAccepted(t *testing.T) {
 
 func TestCallbackHandlerWithoutAMechanismIsRefused(t *testing.T) {
 	for _, prefix := range []string{"", "listener.name.x."} {
-		v := valuesOf(t, "sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config="+modules[auth.Plain]+" required;",
+		v := valuesOf(t, "sasl.enabled.mechanisms=PLAIN", "listener.name.x.plain.sasl.jaas.config="+auth.LoginModule(auth.Plain)+" required;",
 			prefix+"sasl.server.callback.handler.class=com.example.Ldap")
 		if _, err := NewListener(v, "X", "SASL_PLAINTEXT", Options{}); err == nil {
 			t.Errorf("with the prefix %q the class is ignored", prefix)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/internal/certify"
 )
 
@@ -136,5 +135,5 @@ func (s *Security) passwords() string {
 
 func login(listener, mechanism, options string) string {
 	key := strings.ToLower("listener.name." + listener + "." + mechanism + ".sasl.jaas.config")
-	return key + "=" + secure.LoginModule(mechanism) + " required" + options + ";"
+	return key + "=" + auth.LoginModule(mechanism) + " required" + options + ";"
 }

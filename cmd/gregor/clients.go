@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 // Groups of commands in the help of gregor.
@@ -22,9 +23,9 @@ const (
 )
 
 func newSession() *cli.Session {
-	s := cli.Standard(loadProperties)
-	if path := loginFile(os.Environ()); path != "" {
-		s.Login = func(mechanism string) (string, error) { return clientLogin(path, mechanism) }
+	s := cli.Standard(image.LoadProperties)
+	if path := image.LoginFile(os.Environ()); path != "" {
+		s.Login = func(mechanism string) (string, error) { return image.ClientLogin(path, mechanism) }
 	}
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
@@ -30,14 +31,14 @@ The command fails if the configuration is invalid. It does not read the cluster'
 metadata, such as the stored ACLs.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			values, warnings, err := readConfig(file(args), flags.overrides, os.Environ())
+			values, warnings, err := image.ReadConfig(file(args), flags.overrides, os.Environ())
 			if err != nil {
 				return err
 			}
 			if compareSecurity {
-				return checkAsSecureAs(values, cmd.InOrStdin())
+				return image.CheckAsSecureAs(values, cmd.InOrStdin())
 			}
-			cluster, ignored := askedClusterID(os.Environ())
+			cluster, ignored := image.ClusterID(os.Environ())
 			warnings = append(warnings, ignored...)
 			// What is wrong is said after what there is, which may show why.
 			judged := node.Check(cmd.Context(), node.Options{
@@ -84,11 +85,6 @@ func warnOfBuckets(out io.Writer, v *config.Values) {
 // warningsTo is the log of a command that only judges a configuration.
 func warningsTo(out io.Writer) zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{Out: out, NoColor: true, PartsExclude: []string{"time"}}).Level(zerolog.WarnLevel)
-}
-
-func (f *configFlags) register(cmd *cobra.Command) {
-	// StringArray, not StringSlice: values contain commas.
-	cmd.Flags().StringArrayVar(&f.overrides, "override", nil, "a key=value that overrides the file and the environment; may be repeated")
 }
 
 type settingRow struct {

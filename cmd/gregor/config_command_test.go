@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 func TestConfigCommand(t *testing.T) {
@@ -57,7 +58,7 @@ func TestConfigPrintsWhatCanBeRead(t *testing.T) {
 	}
 	settingsOf := func(path string) map[string]string {
 		t.Helper()
-		v, _, err := readConfig(path, nil, nil)
+		v, _, err := image.ReadConfig(path, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/textfile"
 )
 
@@ -19,26 +20,14 @@ func onlyOnAFreePort(more ...string) []string {
 	return append([]string{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_HTTP_ADDRESS=", "KAFKA_SCHEMA_REGISTRY_ADDRESS="}, more...)
 }
 
-func TestMountedFile(t *testing.T) {
-	path := write(t, "server.properties", "")
-	if err := os.Symlink("nowhere", path+".link"); err != nil {
-		t.Fatal(err)
-	}
-	for path, counts := range map[string]bool{path: true, path + ".link": true, path + ".none": false, path + ".none/file": false} {
-		if got := ifMounted(path); (got == path) != counts {
-			t.Errorf("%s: %q", path, got)
-		}
-	}
-}
-
 func TestDefaultsOfAnImage(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()
-	image := []string{"GREGOR_DEFAULT_LOG_DIR=" + volume, "GREGOR_DEFAULT_SCHEMA_REGISTRY_ADDRESS=0.0.0.0:8081"}
+	ofImage := []string{"GREGOR_DEFAULT_LOG_DIR=" + volume, "GREGOR_DEFAULT_SCHEMA_REGISTRY_ADDRESS=0.0.0.0:8081"}
 	file := write(t, "server.properties", "log.dirs=/of/file\nschema.registry.address=\n")
 	expect := func(file, variable, dir, registry string) {
 		t.Helper()
-		v, _, err := readConfig(file, nil, append(slices.Clone(image), variable))
+		v, _, err := image.ReadConfig(file, nil, append(slices.Clone(ofImage), variable))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,31 +42,6 @@ func TestDefaultsOfAnImage(t *testing.T) {
 	start(t, "", onlyOnAFreePort("KAFKA_LOG_DIRS="+volume)).stop()
 	expect(file, "", volume, "")
 	expect(file, "KAFKA_LOG_DIRS=/meant", "/meant", "")
-}
-
-func TestDataGoesToTheVolumeThatLasts(t *testing.T) {
-	const own = "/var/lib/kafka/data"
-	mount := func(volume, point, mode string) string {
-		return fmt.Sprintf("531 522 254:1 /var/lib/docker/volumes/%s/_data %s %s,relatime - ext4 /dev/vda1 rw\n", volume, point, mode)
-	}
-	anonymous := mount(strings.Repeat("0a", 32), own, "rw")
-	for mounts, want := range map[string]string{
-		"":        own,
-		anonymous: own,
-		anonymous + mount("mine", "/bitnami/kafka", "rw"):           "/bitnami/kafka/data",
-		anonymous + mount("scripts", "/kafka", "ro"):                own,
-		mount("mine", own, "rw") + mount("scripts", "/kafka", "rw"): own,
-	} {
-		if got := lastingLogDir(own, mounts); got != want {
-			t.Errorf("%s, want %s, with\n%s", got, want, mounts)
-		}
-	}
-	script, err := textfile.Read("../../release/image/folders.sh")
-	for _, v := range usualVolumes {
-		if !strings.Contains(script, " "+v.logDir[1:]) {
-			t.Errorf("the images have no %s: %v", v.logDir, err)
-		}
-	}
 }
 
 func TestPermissionHint(t *testing.T) {
@@ -121,13 +85,6 @@ func TestNameInPlaceOfAClusterID(t *testing.T) {
 		t.Errorf("no warning in %s", said)
 	}
 	p.stop()
-}
-
-func TestPasswordBesideAMissingFile(t *testing.T) {
-	v, _, err := readConfig("", nil, []string{"KAFKA_SSL_TRUSTSTORE_CREDENTIALS=" + filepath.Join(t.TempDir(), "none"), "KAFKA_SSL_TRUSTSTORE_PASSWORD=secret"})
-	if err != nil || v.String("ssl.truststore.password") != "secret" {
-		t.Errorf("the password does not count: %v", err)
-	}
 }
 
 func TestKafkaServerStartAsDaemon(t *testing.T) {

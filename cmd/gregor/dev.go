@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 // devCluster is what gregor dev runs: brokers in one process, with metadata in memory
@@ -225,7 +226,7 @@ func (d *devCluster) start(ctx context.Context, i int) error {
 	if i == 0 {
 		d.environ = d.environment(os.Environ(), settings)
 	}
-	users, err := firstUsers(d.environ)
+	users, err := image.FirstUsers(d.environ)
 	if err != nil {
 		return err
 	}

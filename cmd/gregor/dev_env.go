@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 // environment returns the variables that configure the brokers. gregor dev shares its environment with the application under
@@ -19,16 +20,16 @@ func (d *devCluster) environment(environ, settings []string) []string {
 	}
 	rejected := map[string]error{}
 	check := func() error {
-		_, _, err := readConfig("", settings, withoutVariables(environ, rejected))
+		_, _, err := image.ReadConfig("", settings, withoutVariables(environ, rejected))
 		return err
 	}
 	err := check()
 	if err == nil {
 		return environ
 	}
-	variables := envProperties(environ)
+	variables := image.Variables(environ)
 	for _, p := range variables {
-		rejected[p.variable] = err
+		rejected[p.Name] = err
 	}
 	if check() != nil {
 		return environ // the variables are not the cause
@@ -37,20 +38,20 @@ func (d *devCluster) environment(environ, settings []string) []string {
 	for accepted := true; accepted; {
 		accepted = false
 		for _, p := range variables {
-			if rejected[p.variable] == nil {
+			if rejected[p.Name] == nil {
 				continue
 			}
-			delete(rejected, p.variable)
+			delete(rejected, p.Name)
 			if err := check(); err != nil {
-				rejected[p.variable] = err
+				rejected[p.Name] = err
 			} else {
 				accepted = true
 			}
 		}
 	}
 	for _, p := range variables {
-		if err := rejected[p.variable]; err != nil {
-			fmt.Fprintf(d.logTo, "warning: %s is ignored, because it is not a valid broker setting: %s\n", p.variable, strings.Join(strings.Fields(err.Error()), " "))
+		if err := rejected[p.Name]; err != nil {
+			fmt.Fprintf(d.logTo, "warning: %s is ignored, because it is not a valid broker setting: %s\n", p.Name, strings.Join(strings.Fields(err.Error()), " "))
 		}
 	}
 	return withoutVariables(environ, rejected)
@@ -66,9 +67,9 @@ func withoutVariables(environ []string, names map[string]error) []string {
 // listAppliedVariables names the variables that change the brokers. It prints no values, which may be passwords.
 func listAppliedVariables(out io.Writer, values *config.Values, environ []string) {
 	var applied []string
-	for _, p := range envProperties(environ) {
-		if k := config.BrokerKey(p.key); k != nil && values.Origin(p.key).Source == variableSource(p.variable) {
-			applied = append(applied, p.variable)
+	for _, p := range image.Variables(environ) {
+		if k := config.BrokerKey(p.Key); k != nil && values.Origin(p.Key).Source == image.VariableSource(p.Name) {
+			applied = append(applied, p.Name)
 		}
 	}
 	if len(applied) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/filemode"
 )
 
@@ -56,7 +57,7 @@ func (d *devCluster) secured(settings []string) ([]string, error) {
 			given.Lines = append(given.Lines, config.Line{Key: strings.TrimSpace(key), Value: value})
 		}
 	}
-	_, listeners := listenersOf([]config.Source{given})
+	_, listeners := image.ListenersOf([]config.Source{given})
 	var withSASL []string
 	withTLS := false
 	for _, l := range listeners {

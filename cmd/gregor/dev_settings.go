@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/brokertest/launcher"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 // override returns what --override says about a key.
@@ -25,8 +26,8 @@ func (d *devCluster) override(key string) (value string, found bool) {
 
 // userSets reports whether --override or the environment has a key.
 func (d *devCluster) userSets(key string) bool {
-	for _, p := range envProperties(os.Environ()) {
-		if p.key == key && !d.ignoreEnv {
+	for _, p := range image.Variables(os.Environ()) {
+		if p.Key == key && !d.ignoreEnv {
 			return true
 		}
 	}
@@ -74,9 +75,9 @@ func (d *devCluster) settings(ctx context.Context, ports *launcher.Ports, i int)
 
 // readConfig combines the settings with the environment.
 func (d *devCluster) readConfig(settings []string) (*config.Values, []config.Warning, error) {
-	values, warnings, err := readConfig("", settings, d.environ)
+	values, warnings, err := image.ReadConfig("", settings, d.environ)
 	if err != nil || values.IsSet("log.retention.hours") {
 		return values, warnings, err
 	}
-	return readConfig("", append(settings, launcher.NoRetention), d.environ)
+	return image.ReadConfig("", append(settings, launcher.NoRetention), d.environ)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/migrate/export"
 )
 
@@ -104,7 +105,7 @@ func (f *exportFlags) resolve(file string) (err error) {
 	if f.options.Release, err = export.FindRelease(f.release); err != nil {
 		return fmt.Errorf("--kafka: %w", err)
 	}
-	if f.options.Config, _, err = readConfig(file, f.overrides, os.Environ()); err != nil {
+	if f.options.Config, _, err = image.ReadConfig(file, f.overrides, os.Environ()); err != nil {
 		return err
 	}
 	f.options.Written, err = writtenSettings(file, f.overrides, os.Environ())
@@ -115,13 +116,13 @@ func (f *exportFlags) resolve(file string) (err error) {
 func writtenSettings(file string, overrides, environ []string) (written map[string]string, err error) {
 	written = map[string]string{}
 	if file != "" {
-		if written, err = loadProperties(file); err != nil {
+		if written, err = image.LoadProperties(file); err != nil {
 			return nil, err
 		}
 	}
-	for _, p := range envProperties(environ) {
-		if config.BrokerKeyFor(p.key) != nil || strings.HasPrefix(p.key, "config.providers.") {
-			written[p.key] = p.value
+	for _, p := range image.Variables(environ) {
+		if config.BrokerKeyFor(p.Key) != nil || strings.HasPrefix(p.Key, "config.providers.") {
+			written[p.Key] = p.Value
 		}
 	}
 	for _, o := range overrides {

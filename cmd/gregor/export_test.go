@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/node"
 )
 
@@ -126,7 +127,7 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "warning: users.dir no longer applies") || !strings.Contains(out, "Kafka does not sync") {
 		t.Fatal(out, said)
 	}
-	got, err := loadProperties(filepath.Join(to, "server.properties"))
+	got, err := image.LoadProperties(filepath.Join(to, "server.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +191,7 @@ func TestExportOfAVolume(t *testing.T) {
 	inContainer := func(args ...string) ([]byte, error) {
 		const script = `mkdir -p export && mount --bind data data && mount --bind export export && exec "$@"`
 		cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--map-root-user", "--mount", "sh", "-c", script, "sh"}, args...)...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), asGregor+"=1", defaultPrefix+"LOG_DIR="+filepath.Join(dir, "data"))
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), asGregor+"=1", "GREGOR_DEFAULT_LOG_DIR="+filepath.Join(dir, "data"))
 		return cmd.CombinedOutput()
 	}
 	if out, err := inContainer("true"); err != nil {

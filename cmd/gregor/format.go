@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/firststart"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
@@ -30,7 +31,7 @@ The first start does this automatically, with a new cluster id. Run format first
 if you want to choose the id or to add the first users.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			values, _, err := readConfig(cmp.Or(configFile, file(nil)), flags.overrides, os.Environ())
+			values, _, err := image.ReadConfig(cmp.Or(configFile, file(nil)), flags.overrides, os.Environ())
 			if err != nil {
 				return err
 			}

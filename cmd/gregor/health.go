@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 func newHealthCommand() *cobra.Command {
@@ -26,7 +27,7 @@ func newHealthCommand() *cobra.Command {
 		Long:  "Asks /readyz at http.address and fails unless the broker is ready: a health check for containers.",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			values, _, err := readConfig(file(args), flags.overrides, os.Environ())
+			values, _, err := image.ReadConfig(file(args), flags.overrides, os.Environ())
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/textfile"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
@@ -68,8 +69,8 @@ func configureAndCheck(t *testing.T, dir, added, mounted string, singleMount boo
 	if err != nil {
 		t.Fatal(err)
 	}
-	target, environ := filepath.Join(dir, "kafka.properties"), []string{defaultPrefix + "LOG_DIR=" + t.TempDir(), "KAFKA_MOUNTED_CONF_DIR=" + dir}
-	script = strings.NewReplacer("/opt/bitnami/scripts/kafka/setup.sh", "", scriptConfig, target).Replace(script)
+	target, environ := filepath.Join(dir, "kafka.properties"), []string{"GREGOR_DEFAULT_LOG_DIR=" + t.TempDir(), "KAFKA_MOUNTED_CONF_DIR=" + dir}
+	script = strings.NewReplacer("/opt/bitnami/scripts/kafka/setup.sh", "", image.ScriptConfig, target).Replace(script)
 	before := `gregor() { "$0" "$@"; }; printf %s "$1" >> "$3/kafka.properties"; printf %s "$2" > "$3/server.properties"`
 	if singleMount { // only the file outlives the container
 		before += `; mv() { false; }; rm -f "$3"/kafka.properties.*`
@@ -79,15 +80,14 @@ func configureAndCheck(t *testing.T, dir, added, mounted string, singleMount boo
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}
-	v, _, err := readConfig(target, nil, environ)
+	v, _, err := image.ReadConfig(target, nil, environ)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkUnreadSecurity(v, environ, target, candidateConfigs(environ, target, target)); err != nil {
+	if err := image.CheckUnreadFiles(v, environ, target, target, nil); err != nil {
 		return "", err
 	}
-	archiveSavedConfigs(target, nil)
-	if left := savedConfigs(target); len(left) > 0 {
+	if left, _ := filepath.Glob(target + ".saved-*"); len(left) > 0 {
 		t.Errorf("not archived: %v", left)
 	}
 	return textfile.Read(target)

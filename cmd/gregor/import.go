@@ -19,6 +19,7 @@ import (
 
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/textfile"
@@ -61,7 +62,7 @@ type importArgs struct {
 
 func runImport(ctx context.Context, out io.Writer, a importArgs) (err error) {
 	began := time.Now()
-	values, warnings, err := readConfig(a.file, a.overrides, os.Environ())
+	values, warnings, err := image.ReadConfig(a.file, a.overrides, os.Environ())
 	if err != nil {
 		return err
 	}
@@ -151,20 +152,20 @@ func newTarget(a *importArgs, kafka *config.Values, plan *migrate.Plan) (migrate
 		line("metadata.log.dir", dir)
 	}
 	t.File, t.Text = filepath.Join(logs[0], "server.properties"), b.Bytes()
-	src, err := parseSource(cmp.Or(a.file, t.File), t.Text) // the user's lines come first, and keep their numbers
+	src, err := image.ParseSource(cmp.Or(a.file, t.File), t.Text) // the user's lines come first, and keep their numbers
 	if err != nil {
 		return t, err
 	}
 	src.Name = t.File
 	// The environment counts as it will at the start, but not what it says of the directories.
-	t.Config, _, err = buildConfig([]config.Source{src}, overrides, os.Environ())
+	t.Config, _, err = image.BuildConfig([]config.Source{src}, overrides, os.Environ())
 	return t, err
 }
 
 // startLine is the command that starts gregor. The environment is stronger than the file: what it says has to be said otherwise.
 func startLine(t *migrate.Target) string {
 	line := "gregor start " + t.File
-	values, _, err := readConfig(t.File, nil, os.Environ())
+	values, _, err := image.ReadConfig(t.File, nil, os.Environ())
 	if err == nil && !slices.Equal(values.LogDirs(), t.Config.LogDirs()) {
 		line += " --override log.dirs=" + strings.Join(t.Config.LogDirs(), ",")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/node"
 )
 
@@ -86,7 +87,7 @@ type directories struct{ warnings io.Writer }
 func (directories) NewClusterID() string { return node.NewClusterID() }
 
 func (directories) Directories(file string) ([]string, error) {
-	values, _, err := readConfig(file, nil, os.Environ())
+	values, _, err := image.ReadConfig(file, nil, os.Environ())
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (directories) Directories(file string) ([]string, error) {
 }
 
 func (d directories) Format(file, clusterID string, ignoreFormatted bool, scram []string) ([]string, error) {
-	values, _, err := readConfig(file, nil, os.Environ())
+	values, _, err := image.ReadConfig(file, nil, os.Environ())
 	if err != nil {
 		return nil, err
 	}
@@ -106,19 +107,6 @@ func (d directories) Format(file, clusterID string, ignoreFormatted bool, scram 
 		}
 	}
 	return formatted, err
-}
-
-// loadProperties reads a file in the format of Java's properties.
-func loadProperties(path string) (map[string]string, error) {
-	src, err := fileSource(path)
-	if err != nil {
-		return nil, err
-	}
-	props := map[string]string{}
-	for _, l := range src.Lines {
-		props[l.Key] = l.Value
-	}
-	return props, nil
 }
 
 // fail prints what went wrong and ends the process.

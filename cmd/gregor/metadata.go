@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/metadata/etcd"
@@ -36,7 +37,7 @@ func nodeCommand(use, short string, run func(*cobra.Command, *config.Values) err
 	cmd := &cobra.Command{
 		Use: use + " [server.properties]", Short: short, Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			values, _, err := readConfig(file(args), flags.overrides, os.Environ())
+			values, _, err := image.ReadConfig(file(args), flags.overrides, os.Environ())
 			if err != nil {
 				return err
 			}

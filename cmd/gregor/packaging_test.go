@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/config"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 // TestPackagedConfiguration reads the file that the package installs, as it is and with
 // each of its examples.
 func TestPackagedConfiguration(t *testing.T) {
 	path := filepath.Join("..", "..", "release", "packaging", "server.properties")
-	if _, warnings, err := readConfig(path, nil, nil); err != nil || len(warnings) > 0 {
+	if _, warnings, err := image.ReadConfig(path, nil, nil); err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
 	data, err := os.ReadFile(path)

@@ -14,11 +14,12 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
 func TestAuditLogHasItsOwnLevelAndLines(t *testing.T) {
-	v, _, err := readConfig("", []string{"authorizer.class.name=" + access.StandardAuthorizer, "log.audit.level=debug"}, nil)
+	v, _, err := image.ReadConfig("", []string{"authorizer.class.name=" + access.StandardAuthorizer, "log.audit.level=debug"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,10 +65,10 @@ func TestProvidersInFilesOfBrokerAndTools(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if v, _, err := readConfig(path, nil, nil); err != nil || v.String("ssl.key.password") != "grüße" {
+	if v, _, err := image.ReadConfig(path, nil, nil); err != nil || v.String("ssl.key.password") != "grüße" {
 		t.Errorf("the broker's: %v", err)
 	}
-	if props, err := cli.Standard(loadProperties).Load(path); err != nil || props["ssl.key.password"] != "grüße" {
+	if props, err := cli.Standard(image.LoadProperties).Load(path); err != nil || props["ssl.key.password"] != "grüße" {
 		t.Errorf("a tool's: %v, %v", props, err)
 	}
 }

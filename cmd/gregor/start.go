@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/node"
 )
@@ -34,7 +35,7 @@ func newStartCommand() *cobra.Command {
 environment variables (KAFKA_ADVERTISED_LISTENERS is advertised.listeners) and
 of --override, in rising order of precedence. Without any of them it listens
 on port 9092 and keeps its data in ./data. If no file is named and
-` + mountedFile + ` exists, as in a container, that is the file.
+` + image.MountedFile + ` exists, as in a container, that is the file.
 
 SIGTERM, SIGINT or SIGHUP starts a graceful shutdown. A further SIGTERM or SIGINT
 exits at once.`,
@@ -51,32 +52,29 @@ exits at once.`,
 func runStart(ctx context.Context, logTo io.Writer, file string, overrides []string) error {
 	began := time.Now()
 	signal.Ignore(syscall.SIGPIPE) // otherwise the next log line ends the process when its reader, such as tee, has ended
-	values, warnings, err := readConfig(file, overrides, os.Environ())
+	values, warnings, err := image.ReadConfig(file, overrides, os.Environ())
 	if err != nil {
 		return err
 	}
-	if err := checkNoImportBelow(values.LogDirs()); err != nil {
+	if err := image.CheckNoImportBelow(values.LogDirs()); err != nil {
 		return err
 	}
-	users, err := firstUsers(os.Environ())
+	users, err := image.FirstUsers(os.Environ())
 	if err != nil {
 		return err
 	}
-	if err := checkUnreadSecurity(values, os.Environ(), file, candidateConfigs(os.Environ(), file, scriptConfig)); err != nil {
+	if err := image.CheckUnreadFiles(values, os.Environ(), file, image.ScriptConfig, warnings); err != nil {
 		return err
-	}
-	if file == scriptConfig {
-		archiveSavedConfigs(file, warnings)
 	}
 	useMilliseconds()
 	log, gate, err := newLogger(logTo, values)
 	if err != nil {
 		return err
 	}
-	if slices.Contains(mountedConfigs(os.Environ()), file) {
+	if slices.Contains(image.MountedConfigs(os.Environ()), file) {
 		log.Info().Str("file", file).Msg("using the mounted configuration")
 	}
-	cluster, ignored := askedClusterID(os.Environ())
+	cluster, ignored := image.ClusterID(os.Environ())
 	logWarnings(log, append(warnings, ignored...))
 	container, machine := cgroupLimit(), machineMemory("/")
 	memory := limitMemory(container, machine)

@@ -17,10 +17,11 @@ import (
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/kafka"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/config/image"
 )
 
 func quietSession() *cli.Session {
-	return &cli.Session{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Properties: loadProperties}
+	return &cli.Session{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Properties: image.LoadProperties}
 }
 
 func quietRoot() *cobra.Command {

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/kafka"
+	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
@@ -37,7 +38,7 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 	trust := "security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=" + ca + "\n"
 	call := func(props string, args ...string) (string, int) {
 		var out bytes.Buffer
-		s := &cli.Session{In: strings.NewReader(""), Out: &out, Err: &out, Properties: loadProperties}
+		s := &cli.Session{In: strings.NewReader(""), Out: &out, Err: &out, Properties: image.LoadProperties}
 		file := a.File(dir, "client.properties", []byte(props))
 		code := kafka.Run(t.Context(), s, args[0], append([]string{"--bootstrap-server", b.Addr(), "--command-config", file}, args[1:]...))
 		return out.String(), code
@@ -82,8 +83,8 @@ func TestToolsLogInByAJAASFile(t *testing.T) {
 		"the key wins": {file: "{", props: "sasl.jaas.config=" + login + ";"},
 		"no section":   {file: "KafkaServer { " + login + "; };", complaint: "no section KafkaClient"},
 	} {
-		env := []string{"KAFKA_OPTS=" + loginOption + writeFile(t, "jaas.conf", c.file)}
-		props := writeFile(t, "client.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+c.props)
+		env := []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + write(t, "jaas.conf", c.file)}
+		props := write(t, "client.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+c.props)
 		for _, args := range [][]string{
 			{"kafka-topics", "--list", "--bootstrap-server", b.Addr(), "--command-config", props},
 			{"topic", "list", "-b", b.Addr(), "--config", props},

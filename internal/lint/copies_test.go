@@ -28,7 +28,7 @@ var filePlumbing = []plumbing{{
 	regexp.MustCompile(`^os\.(CreateTemp|Rename)$`),
 	"vfs.ReplacePrivate",
 	[]string{
-		"cmd/gregor/image_inputs.go",                        // sets a file aside
+		"config/image/unread.go",                            // sets a file aside
 		"migrate/export/clone.go", "migrate/export/logs.go", // move directories, and the copy of a segment
 		"metadata/etcd/etcd.go", "metadata/etcdembed/restore.go", // move directories
 		"metadata/etcdembed/read.go", // reads a temporary copy

@@ -135,7 +135,7 @@ func (f *File) addLoopback(n *network, name, mechanismKey string) config.Listene
 		prefix := "listener.name." + strings.ToLower(name) + "."
 		f.values[mechanismKey] = auth.Plain
 		f.values[prefix+"sasl.enabled.mechanisms"] = auth.Plain
-		f.values[prefix+"plain.sasl.jaas.config"] = fmt.Sprintf("%s required username=%q password=%q user_%[2]s=%[3]q;", secure.LoginModule(auth.Plain), n.user, rand.Text())
+		f.values[prefix+"plain.sasl.jaas.config"] = fmt.Sprintf("%s required username=%q password=%q user_%[2]s=%[3]q;", auth.LoginModule(auth.Plain), n.user, rand.Text())
 		if users := f.values["super.users"]; !strings.Contains(users, n.user) {
 			f.values["super.users"] = strings.TrimPrefix(users+";User:"+n.user, ";")
 		}

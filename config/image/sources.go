@@ -1,7 +1,6 @@
-package main
+package image
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,14 +12,14 @@ import (
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
-// readConfig resolves what a start would use: the file, if one is named, then
+// ReadConfig resolves what a start would use: the file, if one is named, then
 // the environment, then the overrides, each stronger than the one before.
-func readConfig(file string, overrides, environ []string) (*config.Values, []config.Warning, error) {
+func ReadConfig(file string, overrides, environ []string) (*config.Values, []config.Warning, error) {
 	environ, err := withFileVariables(environ)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := checkOneConfig(mountedConfigs(environ)); err != nil {
+	if err := checkOneConfig(MountedConfigs(environ)); err != nil {
 		return nil, nil, err
 	}
 	var sources []config.Source
@@ -31,19 +30,19 @@ func readConfig(file string, overrides, environ []string) (*config.Values, []con
 		}
 		sources = append(sources, src)
 	}
-	values, warnings, err := buildConfig(sources, overrides, environ)
+	values, warnings, err := BuildConfig(sources, overrides, environ)
 	if err != nil {
 		return nil, warnings, err
 	}
 	if dir := abandonedVolume(values, environ); dir != "" {
-		values, warnings, err = buildConfig(sources, append([]string{"log.dirs=" + dir}, overrides...), environ)
+		values, warnings, err = BuildConfig(sources, append([]string{"log.dirs=" + dir}, overrides...), environ)
 		warnings = append(warnings, config.Warning{Key: "log.dirs", Text: dir + " holds a broker's data; it stays in use unless KAFKA_LOG_DIRS or --override names another directory"})
 	}
-	return values, append(warnings, unreadConfigs(environ, file, candidateConfigs(environ, file, scriptConfig))...), err
+	return values, append(warnings, unreadConfigs(environ, file, candidateConfigs(environ, file, ScriptConfig))...), err
 }
 
-// buildConfig puts all other sources around those of files.
-func buildConfig(files []config.Source, overrides, environ []string) (*config.Values, []config.Warning, error) {
+// BuildConfig puts all other sources around those of files.
+func BuildConfig(files []config.Source, overrides, environ []string) (*config.Values, []config.Warning, error) {
 	users, err := readUsers(environ)
 	if err != nil {
 		return nil, nil, err
@@ -52,7 +51,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if err != nil {
 		return nil, nil, err
 	}
-	sources := slices.Concat([]config.Source{imageDefaults(environ)}, files, own)
+	sources := slices.Concat([]config.Source{defaults(environ)}, files, own)
 	cli := config.Source{Name: "--override"}
 	for _, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
@@ -65,7 +64,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 		return nil, nil, err
 	}
 	restoreListenerNames(sources)
-	if path := loginFile(environ); path != "" {
+	if path := LoginFile(environ); path != "" {
 		if len(users.all()) == 0 && slices.Contains(bitnamiFiles(environ, "kafka_jaas.conf"), path) {
 			sources = append([]config.Source{bitnamiMechanisms()}, sources...)
 		}
@@ -88,7 +87,7 @@ func buildConfig(files []config.Source, overrides, environ []string) (*config.Va
 	if err != nil {
 		return nil, warnings, fmt.Errorf("configuration:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
 	}
-	return values, slices.Concat(warnings, ignoredInputs(environ), strayLoginOptions(loginFile(environ))), checkPlaintextAllowed(values, environ)
+	return values, slices.Concat(warnings, ignoredInputs(environ), strayLoginOptions(LoginFile(environ))), checkPlaintextAllowed(values, environ)
 }
 
 func environmentSources(environ []string, files []config.Source) (sources []config.Source, _ error) {
@@ -96,13 +95,13 @@ func environmentSources(environ []string, files []config.Source) (sources []conf
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range append(secrets, envProperties(environ)...) {
+	for _, p := range append(secrets, Variables(environ)...) {
 		// Unlike Apache's image, Bitnami's derives no listeners, so the addresses in a file stay as narrow as they are.
-		if p.key == "listeners" && p.variable == "KAFKA_CFG_ADVERTISED_LISTENERS" && slices.ContainsFunc(files, setsListeners) {
+		if p.Key == "listeners" && p.Name == "KAFKA_CFG_ADVERTISED_LISTENERS" && slices.ContainsFunc(files, setsListeners) {
 			continue
 		}
 		sources = append(sources, config.Source{
-			Name: variableSource(p.variable), Lines: []config.Line{{Key: p.key, Value: p.value}}, Lenient: true,
+			Name: VariableSource(p.Name), Lines: []config.Line{{Key: p.Key, Value: p.Value}}, Lenient: true,
 		})
 	}
 	return sources, nil
@@ -112,8 +111,8 @@ func setsListeners(src config.Source) bool {
 	return slices.ContainsFunc(src.Lines, func(l config.Line) bool { return l.Key == "listeners" })
 }
 
-// variableSource is what messages call the source of a setting that an environment variable makes.
-func variableSource(name string) string { return "environment variable " + name }
+// VariableSource is what messages call the source of a setting that an environment variable makes.
+func VariableSource(name string) string { return "environment variable " + name }
 
 func fileSource(path string) (config.Source, error) {
 	data, err := os.ReadFile(path)
@@ -122,10 +121,10 @@ func fileSource(path string) (config.Source, error) {
 	} else if err != nil {
 		return config.Source{}, fmt.Errorf("configuration file: %w", err)
 	}
-	return parseSource(path, data)
+	return ParseSource(path, data)
 }
 
-func parseSource(path string, data []byte) (config.Source, error) {
+func ParseSource(path string, data []byte) (config.Source, error) {
 	props, err := text.ParseProperties(data)
 	if err != nil {
 		return config.Source{}, fmt.Errorf("%s: %w", path, err)
@@ -137,20 +136,20 @@ func parseSource(path string, data []byte) (config.Source, error) {
 	return src, nil
 }
 
-// configFlags are the arguments that every command with a configuration takes.
-type configFlags struct {
-	overrides []string
-}
-
-// file is the positional argument, or else the file that is mounted into a container, or none.
-func file(args []string) string {
-	if len(args) == 0 {
-		return cmp.Or(mountedConfigs(os.Environ())...)
-	}
-	return args[0]
-}
-
 // resolveProviders replaces the placeholders of config.providers.
 func resolveProviders(sources []config.Source, environ []string) ([]config.Source, error) {
-	return config.Providers{Environ: environ, ReadProperties: loadProperties}.Resolve(sources...)
+	return config.Providers{Environ: environ, ReadProperties: LoadProperties}.Resolve(sources...)
+}
+
+// LoadProperties reads a file in the format of Java's properties.
+func LoadProperties(path string) (map[string]string, error) {
+	src, err := fileSource(path)
+	if err != nil {
+		return nil, err
+	}
+	props := map[string]string{}
+	for _, l := range src.Lines {
+		props[l.Key] = l.Value
+	}
+	return props, nil
 }

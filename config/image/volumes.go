@@ -1,9 +1,7 @@
-package main
+package image
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,28 +13,12 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-const (
-	// mountedFile is where Apache's image of Kafka takes its configuration.
-	mountedFile = "/mnt/shared/config/server.properties"
-	// defaultPrefix begins the variables by which an image changes defaults. A KAFKA_... variable
-	// would overrule the user's file.
-	defaultPrefix = "GREGOR_DEFAULT_"
-)
+// defaultPrefix begins the variables by which an image changes defaults. A KAFKA_... variable
+// would overrule the user's file.
+const defaultPrefix = "GREGOR_DEFAULT_"
 
-// ifMounted returns the path of a file that was mounted, or "". A folder that this user cannot
-// look into counts too: the start must fail then, and not run without the file's security settings.
-func ifMounted(path string) string {
-	if _, err := os.Stat(filepath.Dir(path)); err != nil {
-		return ""
-	}
-	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		return ""
-	}
-	return path
-}
-
-// imageDefaults is the weakest source.
-func imageDefaults(environ []string) config.Source {
+// defaults is the weakest source.
+func defaults(environ []string) config.Source {
 	src := config.Source{Name: "the image", Lenient: true}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
@@ -103,9 +85,9 @@ func abandonedVolume(v *config.Values, environ []string) string {
 	return own
 }
 
-// checkNoImportBelow keeps an empty cluster from starting in a volume whose data was imported
+// CheckNoImportBelow keeps an empty cluster from starting in a volume whose data was imported
 // into a directory below.
-func checkNoImportBelow(logDirs []string) error {
+func CheckNoImportBelow(logDirs []string) error {
 	for _, dir := range logDirs {
 		entries, _ := os.ReadDir(dir) // the node says what is wrong with the directory itself
 		for _, e := range entries {

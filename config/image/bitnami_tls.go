@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 var clientAuthVariable = regexp.MustCompile(`^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$`)
 
 // clientAuthProperties translates KAFKA_TLS_CLIENT_AUTH and KAFKA_TLS_<LISTENER>_CLIENT_AUTH.
-func clientAuthProperties(environ []string) (props []envProperty) {
+func clientAuthProperties(environ []string) (props []Variable) {
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		if found := clientAuthVariable.FindStringSubmatch(name); found != nil && value != "" {
@@ -23,7 +23,7 @@ func clientAuthProperties(environ []string) (props []envProperty) {
 			if found[1] != "" {
 				key = "listener.name." + strings.ToLower(found[1]) + "." + key
 			}
-			props = append(props, envProperty{variable: name, key: key, value: value})
+			props = append(props, Variable{Name: name, Key: key, Value: value})
 		}
 	}
 	return props
@@ -38,7 +38,7 @@ func bitnamiTLS(environ []string, others []config.Source) (config.Source, error)
 	if cmp.Or(kind, password, trust, mounted("keystore.jks"), mounted("keystore.pem")) == "" {
 		return src, nil
 	}
-	v, listeners := listenersOf(others)
+	v, listeners := ListenersOf(others)
 	if v == nil || !inImage(environ) && !slices.ContainsFunc(listeners, func(l config.Listener) bool { return strings.HasSuffix(l.Protocol, "SSL") }) {
 		return src, nil
 	}
@@ -50,7 +50,7 @@ func bitnamiTLS(environ []string, others []config.Source) (config.Source, error)
 			src.Lines = append(src.Lines, config.Line{Key: key, Value: value})
 		}
 	}
-	if len(mountedConfigs(environ)) == 0 { // Bitnami's image adds no default to a mounted file
+	if len(MountedConfigs(environ)) == 0 { // Bitnami's image adds no default to a mounted file
 		set("ssl.client.auth", "required")
 	}
 	set("ssl.key.password", password)

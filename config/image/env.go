@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"cmp"
@@ -10,19 +10,19 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 )
 
-// envProperty is a broker key given by an environment variable.
-type envProperty struct {
-	variable, key, value string
+// Variable is a broker key given by an environment variable.
+type Variable struct {
+	Name, Key, Value string
 }
 
-// envProperties translates KAFKA_... variables (environ as os.Environ gives
+// Variables translates KAFKA_... variables (environ as os.Environ gives
 // it) into broker keys in the form of the apache/kafka image: lower case, _
 // becomes a dot, __ an underscore, ___ a dash. KAFKA_CFG_..., the form of the
 // bitnami image, is accepted too. What an image or an orchestrator puts into
 // the environment without meaning a broker key is left out. Of two variables
 // for one key, the later in the result wins.
-func envProperties(environ []string) []envProperty {
-	var props []envProperty
+func Variables(environ []string) []Variable {
+	var props []Variable
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		rest, ok := strings.CutPrefix(name, "KAFKA_")
@@ -30,9 +30,9 @@ func envProperties(environ []string) []envProperty {
 			continue
 		}
 		rest = strings.TrimPrefix(rest, "CFG_")
-		props = append(props, envProperty{variable: name, key: envKey(rest), value: envValue(envKey(rest), value)})
+		props = append(props, Variable{Name: name, Key: envKey(rest), Value: envValue(envKey(rest), value)})
 	}
-	slices.SortFunc(props, func(a, b envProperty) int { return strings.Compare(a.variable, b.variable) })
+	slices.SortFunc(props, func(a, b Variable) int { return strings.Compare(a.Name, b.Name) })
 	return withDerivedListeners(append(clientAuthProperties(environ), props...))
 }
 
@@ -47,7 +47,7 @@ func envKey(s string) string {
 // restoreListenerNames repairs the keys in which envKey has split the name of a listener such as SASL_SSL.
 // They would be unknown, and the listener would lack its security settings. A key that is valid for a listener stays as it is.
 func restoreListenerNames(sources []config.Source) {
-	v, _ := listenersOf(sources)
+	v, _ := ListenersOf(sources)
 	if v == nil {
 		return
 	}
@@ -63,7 +63,7 @@ func restoreListenerNames(sources []config.Source) {
 		split := strings.NewReplacer("_", ".", "-", ".").Replace(prefix)
 		for _, src := range sources {
 			for i, line := range src.Lines {
-				if rest, ok := strings.CutPrefix(line.Key, split); ok && strings.HasPrefix(src.Name, variableSource("")) && !valid(line.Key) && valid(prefix+rest) {
+				if rest, ok := strings.CutPrefix(line.Key, split); ok && strings.HasPrefix(src.Name, VariableSource("")) && !valid(line.Key) && valid(prefix+rest) {
 					src.Lines[i].Key = prefix + rest
 				}
 			}
@@ -97,13 +97,13 @@ func envValue(key, value string) string {
 	return value
 }
 
-// isSetting says that a variable names a known broker key, whatever pattern of imageInputs it matches.
+// isSetting says that a variable names a known broker key, whatever pattern of inputs it matches.
 func isSetting(variable string) bool {
 	rest, ok := strings.CutPrefix(variable, "KAFKA_")
 	return ok && config.BrokerKey(envKey(strings.TrimPrefix(rest, "CFG_"))) != nil
 }
 
-// meantAsKey tells broker keys from the other variables that begin with KAFKA_: those of imageInputs, those that
+// meantAsKey tells broker keys from the other variables that begin with KAFKA_: those of inputs, those that
 // describe an image, and those that Kubernetes injects for a service named "kafka". gregor's own keys are always meant.
 func meantAsKey(rest, value string) bool {
 	if k := config.BrokerKey(envKey(rest)); k != nil && k.Own {
@@ -113,7 +113,7 @@ func meantAsKey(rest, value string) bool {
 	case "VERSION", "HOME", "MODE", "SCALA_VERSION", "SERVICE_HOST", "SERVICE_PORT", "PORT":
 		return false
 	}
-	if name := "KAFKA_" + rest; imageInputOf(name) != nil && !isSetting(name) || strings.HasPrefix(rest, "SERVICE_PORT_") || strings.HasPrefix(rest, "PORT_") {
+	if name := "KAFKA_" + rest; inputOf(name) != nil && !isSetting(name) || strings.HasPrefix(rest, "SERVICE_PORT_") || strings.HasPrefix(rest, "PORT_") {
 		return false
 	}
 	return !strings.HasPrefix(value, "tcp://") && !strings.HasPrefix(value, "udp://")
@@ -121,10 +121,10 @@ func meantAsKey(rest, value string) bool {
 
 // withDerivedListeners gives listeners where only advertised.listeners are
 // set, with every host replaced by 0.0.0.0, as the apache/kafka image does.
-func withDerivedListeners(props []envProperty) []envProperty {
-	var advertised *envProperty
+func withDerivedListeners(props []Variable) []Variable {
+	var advertised *Variable
 	for i := range props {
-		switch props[i].key {
+		switch props[i].Key {
 		case "listeners":
 			return props
 		case "advertised.listeners":
@@ -135,7 +135,7 @@ func withDerivedListeners(props []envProperty) []envProperty {
 		return props
 	}
 	var listeners []string
-	for _, l := range strings.Split(advertised.value, ",") {
+	for _, l := range strings.Split(advertised.Value, ",") {
 		name, address, ok := strings.Cut(strings.TrimSpace(l), "://")
 		colon := strings.LastIndexByte(address, ':')
 		if !ok || colon < 0 {
@@ -146,7 +146,7 @@ func withDerivedListeners(props []envProperty) []envProperty {
 	if len(listeners) == 0 {
 		return props
 	}
-	return append(props, envProperty{variable: advertised.variable, key: "listeners", value: strings.Join(listeners, ",")})
+	return append(props, Variable{Name: advertised.Name, Key: "listeners", Value: strings.Join(listeners, ",")})
 }
 
 // getenv is os.Getenv for a given environment.
@@ -159,9 +159,9 @@ func getenv(environ []string, name string) (value string) {
 	return value
 }
 
-// askedClusterID is the id for a new cluster, under any of the names that images of Kafka have for it.
+// ClusterID is the id for a new cluster, under any of the names that images of Kafka have for it.
 // Apache's image reads only CLUSTER_ID, so compose files that work have any text in the others.
-func askedClusterID(environ []string) (id string, warnings []config.Warning) {
+func ClusterID(environ []string) (id string, warnings []config.Warning) {
 	id = strings.TrimSpace(getenv(environ, "CLUSTER_ID"))
 	for _, name := range []string{"KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"} {
 		text := strings.TrimSpace(getenv(environ, name))

@@ -1,8 +1,7 @@
-package main
+package image
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,26 +20,17 @@ sasl_ssl.KafkaServer { org.apache.kafka.common.security.scram.ScramLoginModule r
 # Clients of ZooKeeper had this.
 Client { };`
 
-func write(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // TestLoginsOfAJAASFile: each listener with SASL has its section, or the common one, and a key
 // wins over both.
 func TestLoginsOfAJAASFile(t *testing.T) {
-	path := write(t, "jaas.conf", kafkaServer)
+	path := writeFile(t, "jaas.conf", kafkaServer)
 	environ := []string{"KAFKA_OPTS=-Xlog -Djava.security.auth.login.config=" + path, "KAFKA_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-512"}
 	lines := []string{
 		"listeners=PLAINTEXT://:0,SASL_PLAINTEXT://:0,SASL_SSL://:0,OWN://:0",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,OWN:SASL_SSL",
 		"listener.name.own.plain.sasl.jaas.config=mine",
 	}
-	v, _, err := readConfig("", lines, environ)
+	v, _, err := ReadConfig("", lines, environ)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,12 +57,12 @@ func TestLoginsOfAJAASFile(t *testing.T) {
 		"/* KafkaServer { };":              "comment",
 		"Client { x required; };":          "neither KafkaServer nor sasl_plaintext.KafkaServer",
 	} {
-		_, _, err := readConfig("", lines, []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + write(t, "bad.conf", text)})
+		_, _, err := ReadConfig("", lines, []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + writeFile(t, "bad.conf", text)})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}
-	if _, _, err := readConfig("", lines[:0], []string{"KAFKA_OPTS=-Djava.security.auth.login.config=/nowhere"}); err != nil {
+	if _, _, err := ReadConfig("", lines[:0], []string{"KAFKA_OPTS=-Djava.security.auth.login.config=/nowhere"}); err != nil {
 		t.Errorf("no listener needs the file: %v", err)
 	}
 }
@@ -102,11 +92,11 @@ func FuzzParseLogins(f *testing.F) {
 
 // TestSecretsOfImages: the variables of Kafka's images name files with stores and passwords.
 func TestSecretsOfImages(t *testing.T) {
-	dir := filepath.Dir(write(t, "creds", "geheim 12\r\n"))
+	dir := filepath.Dir(writeFile(t, "creds", "geheim 12\r\n"))
 	got, err := secretProperties(dir, []string{
 		"KAFKA_SSL_KEYSTORE_FILENAME=broker.p12", "KAFKA_SSL_KEYSTORE_CREDENTIALS=creds", "KAFKA_SSL_TRUSTSTORE_FILENAME=/own/trust.p12", "KAFKA_SSL_KEY_CREDENTIALS=",
 	})
-	want := []envProperty{
+	want := []Variable{
 		{"KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location", filepath.Join(dir, "broker.p12")},
 		{"KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password", "geheim 12"},
 		{"KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location", "/own/trust.p12"},
@@ -135,7 +125,7 @@ func TestOnlyCommentsOfLoginsMayHaveAnotherEncoding(t *testing.T) {
 
 func TestPasswordsArriveAsMeant(t *testing.T) {
 	for _, saved := range []string{"\ufeffsecret\r\n", asUTF16("secret\r\n")} {
-		if got, err := secretProperties("", []string{"KAFKA_SSL_KEY_CREDENTIALS=" + write(t, "creds", saved)}); err != nil || got[0].value != "secret" {
+		if got, err := secretProperties("", []string{"KAFKA_SSL_KEY_CREDENTIALS=" + writeFile(t, "creds", saved)}); err != nil || got[0].Value != "secret" {
 			t.Errorf("%q: %q, %v", saved, got, err)
 		}
 	}
@@ -146,7 +136,14 @@ func TestPasswordsArriveAsMeant(t *testing.T) {
 
 func TestJAASFileForSomethingElse(t *testing.T) {
 	lines := []string{"listeners=PLAINTEXT://:0,SASL_SSL://:0", "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_ssl.plain.sasl.jaas.config=mine"}
-	if _, _, err := readConfig("", lines, []string{"KAFKA_OPTS=" + loginOption + write(t, "jaas.conf", "Client { x required; };")}); err != nil {
+	if _, _, err := ReadConfig("", lines, []string{"KAFKA_OPTS=" + loginOption + writeFile(t, "jaas.conf", "Client { x required; };")}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestPasswordBesideAMissingFile(t *testing.T) {
+	v, _, err := ReadConfig("", nil, []string{"KAFKA_SSL_TRUSTSTORE_CREDENTIALS=" + filepath.Join(t.TempDir(), "none"), "KAFKA_SSL_TRUSTSTORE_PASSWORD=secret"})
+	if err != nil || v.String("ssl.truststore.password") != "secret" {
+		t.Errorf("the password does not count: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"os"
@@ -18,7 +18,7 @@ func writeFile(t *testing.T, name, content string) string {
 
 func TestReadConfigPrecedence(t *testing.T) {
 	path := writeFile(t, "server.properties", "num.partitions=2\nlog.retention.hours=1\nnum.io.threads=4\n")
-	v, warnings, err := readConfig(path,
+	v, warnings, err := ReadConfig(path,
 		[]string{"num.partitions=4"},
 		[]string{"KAFKA_NUM_PARTITIONS=3", "KAFKA_LOG_RETENTION_HOURS=2", "KAFKA_SOMETHING_ELSE=1", "HOME=/"})
 	if err != nil {
@@ -45,7 +45,7 @@ func TestReadConfigPrecedence(t *testing.T) {
 
 func TestReadConfigErrorsNamePlaceAndKey(t *testing.T) {
 	path := writeFile(t, "server.properties", "\nnum.partitions=many\nnum.partition=3\nlog.segment.bytes=1\n")
-	_, _, err := readConfig(path, []string{"listeners=nonsense"}, []string{"KAFKA_NUM_PARTITIONS=0"})
+	_, _, err := ReadConfig(path, []string{"listeners=nonsense"}, []string{"KAFKA_NUM_PARTITIONS=0"})
 	if err == nil {
 		t.Fatal("no error")
 	}
@@ -59,9 +59,9 @@ func TestReadConfigErrorsNamePlaceAndKey(t *testing.T) {
 	}
 
 	for name, call := range map[string]func() error{
-		"does not exist": func() error { _, _, err := readConfig(path+"x", nil, nil); return err },
-		"key=value":      func() error { _, _, err := readConfig("", []string{"=1"}, nil); return err },
-		"line 1":         func() error { _, _, err := readConfig(writeFile(t, "p", `a=\u1`), nil, nil); return err },
+		"does not exist": func() error { _, _, err := ReadConfig(path+"x", nil, nil); return err },
+		"key=value":      func() error { _, _, err := ReadConfig("", []string{"=1"}, nil); return err },
+		"line 1":         func() error { _, _, err := ReadConfig(writeFile(t, "p", `a=\u1`), nil, nil); return err },
 	} {
 		if err := call(); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("got %v, want %q", err, name)

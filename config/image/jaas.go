@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/textfile"
 )
@@ -21,8 +21,8 @@ const loginOption = "-Djava.security.auth.login.config="
 // jvmOptionVariables are in rising order of precedence.
 var jvmOptionVariables = []string{"JAVA_TOOL_OPTIONS", "KAFKA_OPTS"}
 
-// loginFile is the JAAS file that the JVM's options name, or else the one that is mounted as for Bitnami's image, or "".
-func loginFile(environ []string) string {
+// LoginFile is the JAAS file that the JVM's options name, or else the one that is mounted as for Bitnami's image, or "".
+func LoginFile(environ []string) string {
 	path := cmp.Or(bitnamiFiles(environ, "kafka_jaas.conf")...)
 	for _, variable := range jvmOptionVariables {
 		for _, option := range strings.Fields(getenv(environ, variable)) {
@@ -38,7 +38,7 @@ func loginFile(environ []string) string {
 // listener.name.NAME.MECHANISM.sasl.jaas.config. Such keys win where they are set.
 func loginSource(path string, sources []config.Source) (config.Source, error) {
 	src := config.Source{Name: path, Lenient: true}
-	values, listeners := listenersOf(sources)
+	values, listeners := ListenersOf(sources)
 	read := sync.OnceValues(func() (map[string][]string, error) { return readLogins(path) })
 	for _, l := range listeners {
 		if !strings.HasPrefix(l.Protocol, "SASL_") || hasLoginKeys(values, l.Name) {
@@ -57,7 +57,7 @@ func loginSource(path string, sources []config.Source) (config.Source, error) {
 			return src, fmt.Errorf("%s has neither KafkaServer nor %s.KafkaServer, which the listener %s needs", path, name, l.Name)
 		}
 		for _, mechanism := range mechanismsOf(values, l.Name) {
-			src.Lines = append(src.Lines, config.Line{Key: loginKey(name, mechanism), Value: loginOf(entries, secure.LoginModule(mechanism))})
+			src.Lines = append(src.Lines, config.Line{Key: loginKey(name, mechanism), Value: loginOf(entries, auth.LoginModule(mechanism))})
 		}
 	}
 	return src, nil
@@ -84,8 +84,8 @@ func strayLoginOptions(path string) (warnings []config.Warning) {
 	return warnings
 }
 
-// clientLogin is the entry of a JAAS file by which tools log in.
-func clientLogin(path, mechanism string) (string, error) {
+// ClientLogin is the entry of a JAAS file by which tools log in.
+func ClientLogin(path, mechanism string) (string, error) {
 	sections, err := readLogins(path)
 	if err != nil {
 		return "", err
@@ -94,11 +94,11 @@ func clientLogin(path, mechanism string) (string, error) {
 	if len(entries) == 0 {
 		return "", fmt.Errorf("sasl.jaas.config is not set, and %s has no section KafkaClient", path)
 	}
-	return loginOf(entries, secure.LoginModule(mechanism)), nil
+	return loginOf(entries, auth.LoginModule(mechanism)), nil
 }
 
-// listenersOf looks ahead at a configuration. One with errors has no listeners; the final build reports them.
-func listenersOf(sources []config.Source) (*config.Values, []config.Listener) {
+// ListenersOf looks ahead at a configuration. One with errors has no listeners; the final build reports them.
+func ListenersOf(sources []config.Source) (*config.Values, []config.Listener) {
 	values, _, err := config.Build(sources...)
 	if err != nil {
 		return nil, nil
@@ -142,7 +142,7 @@ func mechanismsOf(v *config.Values, listener string) []string {
 	var out []string
 	for _, name := range names {
 		name = strings.ToUpper(strings.TrimSpace(name))
-		if secure.LoginModule(name) != "" && !slices.Contains(out, name) {
+		if auth.LoginModule(name) != "" && !slices.Contains(out, name) {
 			out = append(out, name)
 		}
 	}

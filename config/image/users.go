@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"unicode"
 
 	"github.com/gregor-broker/gregor/auth"
-	"github.com/gregor-broker/gregor/broker/secure"
 	"github.com/gregor-broker/gregor/config"
 )
 
@@ -62,8 +61,8 @@ func readUsers(environ []string) (*envUsers, error) {
 
 func (u *envUsers) all() []account { return slices.Concat(u.own, u.clients, u.brokers, u.controllers) }
 
-// firstUsers are the SCRAM credentials of the environment's users.
-func firstUsers(environ []string) (users []auth.ScramUser, _ error) {
+// FirstUsers are the SCRAM credentials of the environment's users.
+func FirstUsers(environ []string) (users []auth.ScramUser, _ error) {
 	environ, err := withFileVariables(environ)
 	if err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func (u *envUsers) source(others []config.Source) config.Source {
 	if len(u.all()) == 0 {
 		return src
 	}
-	v, listeners := listenersOf(others)
+	v, listeners := ListenersOf(others)
 	mechanisms := []string{auth.ScramSHA256, auth.ScramSHA512}
 	if len(u.all()) > len(u.own) {
 		mechanisms = append(mechanisms, auth.Plain)
@@ -133,7 +132,7 @@ func (u *envUsers) at(v *config.Values, l config.Listener, all []config.Listener
 func loginEntry(mechanism string, nodes, clients []account) string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	var entry strings.Builder
-	entry.WriteString(secure.LoginModule(mechanism) + " required")
+	entry.WriteString(auth.LoginModule(mechanism) + " required")
 	for _, a := range nodes {
 		fmt.Fprintf(&entry, ` username="%s" password="%s"`, escape(a.name), escape(a.password))
 	}

@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"fmt"
@@ -63,7 +63,7 @@ func TestBitnamisSecurityInputsAreHonoredOrStopTheStart(t *testing.T) {
 		{nil, "ALLOW_PLAINTEXT_LISTENER=no", "error: "},
 	} {
 		environ := bitnamiContainer(t, c.files, c.variables)
-		v, _, err := readConfig(strings.Join(mountedConfigs(environ), ""), nil, environ)
+		v, _, err := ReadConfig(strings.Join(MountedConfigs(environ), ""), nil, environ)
 		got := fmt.Sprint("error: ", err)
 		if err == nil {
 			got = "\n"
@@ -86,13 +86,13 @@ func TestImageInputsAreDocumentedAndIgnoredOnesAreWarnedOf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, row := range imageInputs {
+	for _, row := range inputs {
 		for name := range strings.FieldsSeq(row.names) {
 			if !strings.Contains(string(page), "`"+name) {
 				t.Errorf("docs/reference/images.md lacks %s", name)
 			}
 			if name = strings.ReplaceAll(name, "*", "X"); row.ignored != "" && name[0] != '/' {
-				_, warnings, err := readConfig("", nil, append(bitnamiContainer(t, nil, "KAFKA_SCHEMA_REGISTRY_ADDRESS=:1"), name+"=1"))
+				_, warnings, err := ReadConfig("", nil, append(bitnamiContainer(t, nil, "KAFKA_SCHEMA_REGISTRY_ADDRESS=:1"), name+"=1"))
 				if err != nil || len(warnings) != 1 || warnings[0].Key != name {
 					t.Errorf("%s: %v, %v", name, warnings, err)
 				}
@@ -130,7 +130,7 @@ func TestUnreadConfigIsWarnedOf(t *testing.T) {
 func TestUnreadSecurityStopsTheStart(t *testing.T) {
 	t.Parallel()
 	environ := bitnamiContainer(t, nil, "KAFKA_LISTENERS=PLAINTEXT://:1,SSL://:2")
-	v, _, err := readConfig("", nil, environ)
+	v, _, err := ReadConfig("", nil, environ)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func TestUnreadSecurityStopsTheStart(t *testing.T) {
 
 func TestStraySemicolonInAJAASFileIsWarnedOf(t *testing.T) {
 	t.Parallel()
-	_, warnings, err := readConfig("", nil, bitnamiContainer(t, map[string]string{"kafka_jaas.conf": `KafkaServer { M required user_a="1"; user_b="2"; };`}, ""))
+	_, warnings, err := ReadConfig("", nil, bitnamiContainer(t, map[string]string{"kafka_jaas.conf": `KafkaServer { M required user_a="1"; user_b="2"; };`}, ""))
 	if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0].Text, "user_b ") {
 		t.Error(warnings, err)
 	}
@@ -157,17 +157,29 @@ func TestStraySemicolonInAJAASFileIsWarnedOf(t *testing.T) {
 func TestOnlyAFileThatTheUserChoseOverridesASecuredFile(t *testing.T) {
 	t.Parallel()
 	environ := bitnamiContainer(t, map[string]string{"server.properties": "ssl.client.auth=required"}, "")
-	v, _, err := readConfig("", nil, environ)
+	v, _, err := ReadConfig("", nil, environ)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for text, stops := range map[string]bool{"# the image's placeholder": true, "node.id=1": false} {
 		used := writeFile(t, "used", text)
-		if err := checkUnreadSecurity(v, environ, used, candidateConfigs(environ, used, scriptConfig)); (err != nil) != stops {
+		if err := checkUnreadSecurity(v, environ, used, candidateConfigs(environ, used, ScriptConfig)); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 	if err := checkUnreadSecurity(v, environ, "", []string{t.TempDir()}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestMountedFile(t *testing.T) {
+	path := writeFile(t, "server.properties", "")
+	if err := os.Symlink("nowhere", path+".link"); err != nil {
+		t.Fatal(err)
+	}
+	for path, counts := range map[string]bool{path: true, path + ".link": true, path + ".none": false, path + ".none/file": false} {
+		if got := ifMounted(path); (got == path) != counts {
+			t.Errorf("%s: %q", path, got)
+		}
 	}
 }

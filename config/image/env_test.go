@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestEnvProperties(t *testing.T) {
-	got := envProperties([]string{
+	got := Variables([]string{
 		"PATH=/bin",
 		"KAFKA_LISTENERS=PLAINTEXT://:9092",
 		"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092",
@@ -18,7 +18,7 @@ func TestEnvProperties(t *testing.T) {
 		"KAFKA_PORT_9092_TCP_ADDR=10.0.0.1", "KAFKA_SSL_KEYSTORE_FILENAME=a", "KAFKA_CONFLUENT_SUPPORT_METRICS_ENABLE=false",
 		"KAFKA_=x", "KAFKA_SCHEMA_REGISTRY_ADDRESS=0.0.0.0:8081", "KAFKA_SCHEMA_REGISTRY_HOST_NAME=other",
 	})
-	want := []envProperty{
+	want := []Variable{
 		{"KAFKA_ADVERTISED_LISTENERS", "advertised.listeners", "PLAINTEXT://localhost:9092"},
 		{"KAFKA_A__B", "a_b", "1"},
 		{"KAFKA_CFG_NUM_PARTITIONS", "num.partitions", "3"},
@@ -32,9 +32,9 @@ func TestEnvProperties(t *testing.T) {
 }
 
 func TestEnvDerivesListenersFromAdvertised(t *testing.T) {
-	got := envProperties([]string{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://host:9092, X://[::1]:9093,"})
+	got := Variables([]string{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://host:9092, X://[::1]:9093,"})
 	want := "PLAINTEXT://0.0.0.0:9092,X://0.0.0.0:9093"
-	if len(got) != 2 || got[1].key != "listeners" || got[1].value != want {
+	if len(got) != 2 || got[1].Key != "listeners" || got[1].Value != want {
 		t.Fatalf("got %+v, want listeners=%s", got, want)
 	}
 }
@@ -51,7 +51,7 @@ func TestEnvValuesAsImagesReadThem(t *testing.T) {
 		`KAFKA_LOG_DIRS=\\host\new`:                                             `\\host\new`,
 		`KAFKA_SSL_KEY_PASSWORD=a\n\`:                                           `a\n\`,
 	} {
-		if got := envProperties([]string{entry})[0].value; got != want {
+		if got := Variables([]string{entry})[0].Value; got != want {
 			t.Errorf("%q: got %q, want %q", entry, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package image
 
 import (
 	"fmt"
@@ -26,11 +26,11 @@ var secretVariables = []struct {
 }
 
 // secretProperties are the keys that stand behind such variables.
-func secretProperties(dir string, environ []string) ([]envProperty, error) {
-	var props []envProperty
-	named := envProperties(environ)
+func secretProperties(dir string, environ []string) ([]Variable, error) {
+	var props []Variable
+	named := Variables(environ)
 	for _, s := range secretVariables {
-		if slices.ContainsFunc(named, func(p envProperty) bool { return p.key == s.key }) {
+		if slices.ContainsFunc(named, func(p Variable) bool { return p.Key == s.key }) {
 			continue // the key's own variable wins, so the file need not exist
 		}
 		for _, entry := range environ {
@@ -41,13 +41,13 @@ func secretProperties(dir string, environ []string) ([]envProperty, error) {
 			if !filepath.IsAbs(file) {
 				file = filepath.Join(dir, file)
 			}
-			p := envProperty{variable: name, key: s.key, value: file}
+			p := Variable{Name: name, Key: s.key, Value: file}
 			if s.isPassword {
 				text, err := textfile.Secret(file)
 				if err != nil {
 					return nil, fmt.Errorf("environment variable %s: %w", name, err)
 				}
-				p.value = strings.TrimRight(text, "\r\n")
+				p.Value = strings.TrimRight(text, "\r\n")
 			}
 			props = append(props, p)
 		}

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -21,16 +19,8 @@ const (
 	EarliestLocal = -4
 )
 
-// OffsetQuery asks for the offset at a time in each of some partitions, including the records that wait for their delay.
-type OffsetQuery struct {
-	Times map[protocol.TopicPartition]int64
-	// LeaderEpoch lets a leader reject a request from outdated metadata. It may be nil.
-	LeaderEpoch func(protocol.TopicPartition) int32
-	// Committed makes Latest the last stable offset.
-	Committed bool
-	// Timeout is how long a leader may search its bucket, or 0 for the default.
-	Timeout time.Duration
-}
+// OffsetQuery asks for the offset at a time in each of some partitions.
+type OffsetQuery = protocol.OffsetQuery
 
 // Offset is what a leader says of one partition.
 type Offset struct {
@@ -40,7 +30,7 @@ type Offset struct {
 
 // ListOffsets gives each partition whose leader does not respond an error code, and also returns the error of the first such leader.
 func ListOffsets(ctx context.Context, c Client, q OffsetQuery) (offsets []Offset, err error) {
-	for _, part := range split(ctx, c, q.request()) {
+	for _, part := range split(ctx, c, q.Request(8, protocol.ConsumerID)) {
 		if resp, ok := part.Response.(*kmsg.ListOffsetsResponse); ok && part.Err == nil {
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
@@ -53,27 +43,6 @@ func ListOffsets(ctx context.Context, c Client, q OffsetQuery) (offsets []Offset
 		err = cmp.Or(err, part.Err)
 	}
 	return offsets, err
-}
-
-func (q OffsetQuery) request() *kmsg.ListOffsetsRequest {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID, req.TimeoutMillis = 8, -1, cmp.Or(int32(q.Timeout.Milliseconds()), req.TimeoutMillis)
-	if q.Committed {
-		req.IsolationLevel = 1
-	}
-	for _, tp := range inOrder(q.Times) {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
-		}
-		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		p.Partition, p.Timestamp = tp.Partition, q.Times[tp]
-		delayed.ListWaiting(&p)
-		if q.LeaderEpoch != nil {
-			p.CurrentLeaderEpoch = q.LeaderEpoch(tp)
-		}
-		t.Partitions = append(t.Partitions, p)
-	}
-	return req
 }
 
 // failedOffsets returns an error result for each partition of a request that has failed.

@@ -13,9 +13,9 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/share"
 	"github.com/gregor-broker/gregor/coordinator/share/persister"
 	"github.com/gregor-broker/gregor/coordinator/share/sharepartition/leader"
-	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // Shares is what a broker has for share groups (KIP-932).
@@ -107,15 +107,8 @@ func (b *Broker) deleteShareStates(r *Request, groupID string, topics []metadata
 
 // latestOffset asks the leader of a partition, wherever it is, for its high watermark.
 func (b *Broker) latestOffset(ctx context.Context, topic string, partition int32) (int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, -1
-	rt := kmsg.NewListOffsetsRequestTopic()
-	rt.Topic = topic
-	rp := kmsg.NewListOffsetsRequestTopicPartition()
-	rp.Partition, rp.Timestamp = partition, -1
-	delayed.ListWaiting(&rp)
-	rt.Partitions = append(rt.Partitions, rp)
-	req.Topics = append(req.Topics, rt)
+	query := protocol.OffsetQuery{Times: map[protocol.TopicPartition]int64{{Topic: topic, Partition: partition}: replication.TimestampLatest}}
+	req := query.Request(7, protocol.ConsumerID)
 	at, _ := b.Cluster.Image().Topic(topic).LeaderOf(partition)
 	var response kmsg.Response
 	var err error

@@ -267,15 +267,11 @@ func (l *Leader) PreviousEpoch(ctx context.Context, req replication.BoundsReques
 }
 
 func (l *Leader) listOffset(ctx context.Context, req replication.BoundsRequest, ts int64) (offset int64, epoch int32, err error) {
-	r := kmsg.NewPtrListOffsetsRequest()
-	r.SetVersion(ListOffsetsVersion)
-	r.ReplicaID = req.ReplicaID
-	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic = req.Topic
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = req.Partition, req.LeaderEpoch, ts
-	t.Partitions = append(t.Partitions, p)
-	r.Topics = append(r.Topics, t)
+	r := protocol.OffsetQuery{
+		Times:          map[protocol.TopicPartition]int64{{Topic: req.Topic, Partition: req.Partition}: ts},
+		LeaderEpoch:    func(protocol.TopicPartition) int32 { return req.LeaderEpoch },
+		WithoutWaiting: true,
+	}.Request(ListOffsetsVersion, req.ReplicaID)
 	frame, err := l.conn.Do(ctx, r, nil)
 	if err != nil {
 		return 0, 0, err

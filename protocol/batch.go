@@ -96,11 +96,23 @@ func NextBatch(b []byte) (batch Batch, rest []byte, err error) {
 
 // Batches iterates over the whole batches in b. It ends silently at the first
 // error of [NextBatch], which suits bytes that were checked before, or that may
-// end within a batch, as a fetch does. To report damage, call NextBatch.
+// end within a batch, as a fetch does. To report damage, use [BatchesOrError].
 func Batches(b []byte) iter.Seq[Batch] {
 	return func(yield func(Batch) bool) {
 		for batch, rest, err := NextBatch(b); err == nil; batch, rest, err = NextBatch(rest) {
 			if !yield(batch) {
+				return
+			}
+		}
+	}
+}
+
+// BatchesOrError is [Batches] for bytes that must be whole batches. If they are not, the last pair has the error of [NextBatch].
+func BatchesOrError(b []byte) iter.Seq2[Batch, error] {
+	return func(yield func(Batch, error) bool) {
+		for rest := b; len(rest) > 0; {
+			batch, after, err := NextBatch(rest)
+			if rest = after; !yield(batch, err) || err != nil {
 				return
 			}
 		}

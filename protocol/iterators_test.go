@@ -19,8 +19,10 @@ func TestBatchesEndAtTheFirstDamage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		data []byte
 		want []int64
+		err  error
 	}{
-		"empty": {}, "whole": {three, []int64{0, 1, 2}}, "cut": {three[:len(three)-1], []int64{0, 1}}, "damaged": {secondDamaged, []int64{0}},
+		"empty": {}, "whole": {three, []int64{0, 1, 2}, nil},
+		"cut": {three[:len(three)-1], []int64{0, 1}, ErrBatchShort}, "damaged": {secondDamaged, []int64{0}, ErrBatchMagic},
 	} {
 		var got []int64
 		for b := range Batches(tc.data) {
@@ -28,6 +30,16 @@ func TestBatchesEndAtTheFirstDamage(t *testing.T) {
 		}
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got the batches at %v, want %v", name, got, tc.want)
+		}
+		var last error
+		got = nil
+		for b, err := range BatchesOrError(tc.data) {
+			if last = err; err == nil {
+				got = append(got, b.BaseOffset())
+			}
+		}
+		if !slices.Equal(got, tc.want) || last != tc.err {
+			t.Errorf("%s: got the batches at %v and %v, want %v and %v", name, got, last, tc.want, tc.err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package protocol
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -66,7 +67,7 @@ func ReadResponseHeader(frame []byte, key int16, flexible bool) (correlationID i
 // Byte slices in r alias the frame.
 //
 // The body is passed to kmsg unchecked, so use ReadResponse only for responses
-// from a trusted broker.
+// from a trusted broker, and [DecodeResponse] for the others.
 func ReadResponse(frame []byte, r kmsg.Response) (correlationID int32, err error) {
 	correlationID, body, err := ReadResponseHeader(frame, r.Key(), r.IsFlexible())
 	if err != nil {
@@ -76,4 +77,31 @@ func ReadResponse(frame []byte, r kmsg.Response) (correlationID int32, err error
 		return correlationID, fmt.Errorf("protocol: response (key %d, version %d): %w", r.Key(), r.GetVersion(), err)
 	}
 	return correlationID, nil
+}
+
+// DecodeResponse is [Decode] for the body of a response, which it decodes into r. The version of r must be that of the request.
+// It knows only the APIs in responseSchemas, and fails with UNSUPPORTED_VERSION for the others.
+func DecodeResponse(body []byte, r kmsg.Response) error {
+	key, version := r.Key(), r.GetVersion()
+	schema := schemaIn(responseSchemas[:], key, version)
+	if schema == nil || version > r.MaxVersion() {
+		return errUnsupported(key, version)
+	}
+	s := scanner{
+		body:      body,
+		budget:    budgetUpTo(responseBudgetCeiling, len(body)),
+		maxThings: math.MaxInt, // unlike those of a request, they cause no further work
+		version:   int8(version),
+		flexible:  version >= int16(schema.flexible),
+	}
+	if s.fields(schema.fields); s.fault != "" {
+		return fmt.Errorf("version %d, at byte %d: %s", version, s.at, s.fault)
+	}
+	if err := r.ReadFrom(body[:s.at]); err != nil {
+		return fmt.Errorf("version %d: %w", version, err)
+	}
+	if s.notUTF8 {
+		sanitize(r)
+	}
+	return nil
 }

@@ -15,7 +15,8 @@
 // The body is decoded by kmsg, which trusts the counts it reads: a tag count of 2^32-1 costs a
 // minute of CPU, an array count costs memory before the elements are seen. [Decode] therefore walks
 // the body first, using a table made from Kafka's own message definitions (schema_gen.go). It runs
-// kmsg only on a body that is complete and small enough; see scan.go.
+// kmsg only on a body that is complete and small enough; see scan.go. [DecodeResponse] does the same
+// for the responses of a cluster that is not trusted.
 //
 // # Record batches
 //

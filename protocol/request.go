@@ -49,10 +49,11 @@ func decodeInto(r kmsg.Request, body []byte, admission Admission) error {
 		return errUnsupported(key, version)
 	}
 	s := scanner{
-		body:     body,
-		budget:   scanBudget(len(body)),
-		version:  int8(version),
-		flexible: version >= int16(schema.flexible),
+		body:      body,
+		budget:    scanBudget(len(body)),
+		maxThings: mostThings,
+		version:   int8(version),
+		flexible:  version >= int16(schema.flexible),
 	}
 	s.fields(schema.fields)
 	if s.fault != "" {

@@ -3,16 +3,14 @@ package protocol
 import (
 	"reflect"
 	"unicode/utf8"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// sanitize makes every string of a decoded request valid UTF-8, as Kafka's
+// sanitize makes every string of a decoded message valid UTF-8, as Kafka's
 // decoder does: what is not becomes U+FFFD. Clients with names in other
 // encodings get on with Kafka that way, and behind the decoder (metadata, JSON,
 // logs) everybody may rely on UTF-8. It is slow, and runs only where the walk
-// over the request met such a string.
-func sanitize(r kmsg.Request) { sanitizeValue(reflect.ValueOf(r)) }
+// over the message met such a string.
+func sanitize(message any) { sanitizeValue(reflect.ValueOf(message)) }
 
 func sanitizeValue(v reflect.Value) {
 	switch v.Kind() {

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// scanner walks bytes that a client sent along a schema, before anything is
+// scanner walks a request or a response along a schema, before anything is
 // decoded. It is one pass without allocations: it looks at every length and
 // count, skips what lies between, and adds up the memory that decoding will
 // take. The first fault stops it; every method after that does nothing, so
@@ -17,10 +17,10 @@ type scanner struct {
 	// budget is how many bytes of memory the decoded form may still take
 	// beyond the body itself.
 	budget int
-	// things is how many elements its arrays have had together.
-	things   int
-	version  int8
-	flexible bool
+	// things is how many elements its arrays have had together, and maxThings how many they may have.
+	things, maxThings int
+	version           int8
+	flexible          bool
 	// notUTF8 is set if some string is not; see [sanitize].
 	notUTF8 bool
 	fault   string
@@ -36,6 +36,9 @@ const (
 	budgetCeiling = 128 << 20
 )
 
+// responseBudgetCeiling allows for a response that describes millions of partitions or ACLs.
+const responseBudgetCeiling = 512 << 20
+
 // mostThings is how many elements a request's arrays may have together: each is
 // answered, and what little is asked for may have much to its answer. The largest
 // honest requests name the hundred thousand partitions, or groups, of a cluster.
@@ -49,9 +52,9 @@ const (
 	pointerMemory = 16
 )
 
-func scanBudget(bodyLen int) int {
-	return min(budgetFloor+budgetFactor*bodyLen, budgetCeiling)
-}
+func scanBudget(bodyLen int) int { return budgetUpTo(budgetCeiling, bodyLen) }
+
+func budgetUpTo(ceiling, bodyLen int) int { return min(budgetFloor+budgetFactor*bodyLen, ceiling) }
 
 func (s *scanner) left() int { return len(s.body) - s.at }
 
@@ -68,7 +71,7 @@ func (s *scanner) error(key, version int16) error {
 // spend takes n units of size bytes each from the budget.
 func (s *scanner) spend(n, size int) {
 	if n*size > s.budget { // n is at most the body's length
-		s.fail("request takes too much memory for its length")
+		s.fail("it takes too much memory for its length")
 		return
 	}
 	s.budget -= n * size
@@ -137,8 +140,8 @@ func (s *scanner) array(f *field) {
 		s.fail("array is longer than what is left")
 		return
 	}
-	if s.things += n; s.things > mostThings {
-		s.fail("request names too many things")
+	if s.things += n; s.things > s.maxThings {
+		s.fail("it names too many things")
 		return
 	}
 	s.spend(n, int(f.mem))

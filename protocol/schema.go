@@ -27,7 +27,7 @@ const (
 	never  = math.MaxInt8 // the beginning of one that never comes
 )
 
-// schema is the form of a request in the versions lo to hi.
+// schema is the form of a request or a response in the versions lo to hi.
 type schema struct {
 	lo, hi int8
 	// flexible is the first version with compact lengths and tagged fields.
@@ -35,7 +35,7 @@ type schema struct {
 	fields   []field
 }
 
-// field is one field of a request, in wire order.
+// field is one field of a message, in wire order.
 type field struct {
 	kind kind
 	elem kind // of an array
@@ -59,12 +59,14 @@ func (f *field) mayBeNull(version int8) bool {
 }
 
 // schemaFor returns the form of a request, or nil if Kafka has no such version.
-func schemaFor(key, version int16) *schema {
-	if key < 0 || int(key) >= len(requestSchemas) || version < 0 || version > math.MaxInt8 {
+func schemaFor(key, version int16) *schema { return schemaIn(requestSchemas[:], key, version) }
+
+func schemaIn(table [][]schema, key, version int16) *schema {
+	if key < 0 || int(key) >= len(table) || version < 0 || version > math.MaxInt8 {
 		return nil
 	}
-	for i := range requestSchemas[key] {
-		if s := &requestSchemas[key][i]; int16(s.lo) <= version && version <= int16(s.hi) {
+	for i := range table[key] {
+		if s := &table[key][i]; int16(s.lo) <= version && version <= int16(s.hi) {
 			return s
 		}
 	}

@@ -1388,3 +1388,303 @@ var requestSchemas = [...][]schema{
 		}},
 	},
 }
+
+// responseSchemas is the same for the responses that DecodeResponse reads.
+var responseSchemas = [...][]schema{
+	0: { // Produce
+		{lo: 3, hi: 13, flexible: 9, fields: []field{
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 64, fields: []field{ // Responses
+				{kind: kindString, lo: 0, hi: 12},    // Name
+				{kind: kindUUID, lo: 13, hi: newest}, // TopicId
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 112, fields: []field{ // PartitionResponses
+					{kind: kindInt32, lo: 0, hi: newest}, // Index
+					{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+					{kind: kindInt64, lo: 0, hi: newest}, // BaseOffset
+					{kind: kindInt64, lo: 2, hi: newest}, // LogAppendTimeMs
+					{kind: kindInt64, lo: 5, hi: newest}, // LogStartOffset
+					{kind: kindArray, elem: kindStruct, lo: 8, hi: newest, mem: 32, fields: []field{ // RecordErrors
+						{kind: kindInt32, lo: 8, hi: newest},                                             // BatchIndex
+						{kind: kindString, lo: 8, hi: newest, nullable: true, nullLo: 8, nullHi: newest}, // BatchIndexErrorMessage
+					}},
+					{kind: kindString, lo: 8, hi: newest, nullable: true, nullLo: 8, nullHi: newest}, // ErrorMessage
+					{kind: kindStruct, lo: 10, hi: newest, tagged: true, tag: 0, mem: 24, fields: []field{ // CurrentLeader
+						{kind: kindInt32, lo: 10, hi: newest}, // LeaderId
+						{kind: kindInt32, lo: 10, hi: newest}, // LeaderEpoch
+					}},
+				}},
+			}},
+			{kind: kindInt32, lo: 1, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 10, hi: newest, tagged: true, tag: 0, mem: 56, fields: []field{ // NodeEndpoints
+				{kind: kindInt32, lo: 10, hi: newest},                                              // NodeId
+				{kind: kindString, lo: 10, hi: newest},                                             // Host
+				{kind: kindInt32, lo: 10, hi: newest},                                              // Port
+				{kind: kindString, lo: 10, hi: newest, nullable: true, nullLo: 10, nullHi: newest}, // Rack
+			}},
+		}},
+	},
+	2: { // ListOffsets
+		{lo: 1, hi: 11, flexible: 6, fields: []field{
+			{kind: kindInt32, lo: 2, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 48, fields: []field{ // Topics
+				{kind: kindString, lo: 0, hi: newest}, // Name
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 48, fields: []field{ // Partitions
+					{kind: kindInt32, lo: 0, hi: newest}, // PartitionIndex
+					{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+					{kind: kindInt64, lo: 1, hi: newest}, // Timestamp
+					{kind: kindInt64, lo: 1, hi: newest}, // Offset
+					{kind: kindInt32, lo: 4, hi: newest}, // LeaderEpoch
+				}},
+			}},
+		}},
+	},
+	3: { // Metadata
+		{lo: 0, hi: 13, flexible: 9, fields: []field{
+			{kind: kindInt32, lo: 3, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 56, fields: []field{ // Brokers
+				{kind: kindInt32, lo: 0, hi: newest},                                             // NodeId
+				{kind: kindString, lo: 0, hi: newest},                                            // Host
+				{kind: kindInt32, lo: 0, hi: newest},                                             // Port
+				{kind: kindString, lo: 1, hi: newest, nullable: true, nullLo: 1, nullHi: newest}, // Rack
+			}},
+			{kind: kindString, lo: 2, hi: newest, nullable: true, nullLo: 2, nullHi: newest}, // ClusterId
+			{kind: kindInt32, lo: 1, hi: newest},                                             // ControllerId
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 88, fields: []field{ // Topics
+				{kind: kindInt16, lo: 0, hi: newest},                                              // ErrorCode
+				{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 12, nullHi: newest}, // Name
+				{kind: kindUUID, lo: 10, hi: newest},                                              // TopicId
+				{kind: kindInt8, lo: 1, hi: newest},                                               // IsInternal
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 112, fields: []field{ // Partitions
+					{kind: kindInt16, lo: 0, hi: newest},                          // ErrorCode
+					{kind: kindInt32, lo: 0, hi: newest},                          // PartitionIndex
+					{kind: kindInt32, lo: 0, hi: newest},                          // LeaderId
+					{kind: kindInt32, lo: 7, hi: newest},                          // LeaderEpoch
+					{kind: kindArray, elem: kindInt32, lo: 0, hi: newest, mem: 4}, // ReplicaNodes
+					{kind: kindArray, elem: kindInt32, lo: 0, hi: newest, mem: 4}, // IsrNodes
+					{kind: kindArray, elem: kindInt32, lo: 5, hi: newest, mem: 4}, // OfflineReplicas
+				}},
+				{kind: kindInt32, lo: 8, hi: newest}, // TopicAuthorizedOperations
+			}},
+			{kind: kindInt32, lo: 8, hi: 10},      // ClusterAuthorizedOperations
+			{kind: kindInt16, lo: 13, hi: newest}, // ErrorCode
+		}},
+	},
+	8: { // OffsetCommit
+		{lo: 2, hi: 10, flexible: 8, fields: []field{
+			{kind: kindInt32, lo: 3, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 64, fields: []field{ // Topics
+				{kind: kindString, lo: 0, hi: 9},     // Name
+				{kind: kindUUID, lo: 10, hi: newest}, // TopicId
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 24, fields: []field{ // Partitions
+					{kind: kindInt32, lo: 0, hi: newest}, // PartitionIndex
+					{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+				}},
+			}},
+		}},
+	},
+	9: { // OffsetFetch
+		{lo: 1, hi: 10, flexible: 6, fields: []field{
+			{kind: kindInt32, lo: 3, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: 7, mem: 48, fields: []field{ // Topics
+				{kind: kindString, lo: 0, hi: 7}, // Name
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: 7, mem: 56, fields: []field{ // Partitions
+					{kind: kindInt32, lo: 0, hi: 7},                                        // PartitionIndex
+					{kind: kindInt64, lo: 0, hi: 7},                                        // CommittedOffset
+					{kind: kindInt32, lo: 5, hi: 7},                                        // CommittedLeaderEpoch
+					{kind: kindString, lo: 0, hi: 7, nullable: true, nullLo: 0, nullHi: 7}, // Metadata
+					{kind: kindInt16, lo: 0, hi: 7},                                        // ErrorCode
+				}},
+			}},
+			{kind: kindInt16, lo: 2, hi: 7}, // ErrorCode
+			{kind: kindArray, elem: kindStruct, lo: 8, hi: newest, mem: 56, fields: []field{ // Groups
+				{kind: kindString, lo: 8, hi: newest}, // GroupId
+				{kind: kindArray, elem: kindStruct, lo: 8, hi: newest, mem: 64, fields: []field{ // Topics
+					{kind: kindString, lo: 8, hi: 9},     // Name
+					{kind: kindUUID, lo: 10, hi: newest}, // TopicId
+					{kind: kindArray, elem: kindStruct, lo: 8, hi: newest, mem: 56, fields: []field{ // Partitions
+						{kind: kindInt32, lo: 8, hi: newest},                                             // PartitionIndex
+						{kind: kindInt64, lo: 8, hi: newest},                                             // CommittedOffset
+						{kind: kindInt32, lo: 8, hi: newest},                                             // CommittedLeaderEpoch
+						{kind: kindString, lo: 8, hi: newest, nullable: true, nullLo: 8, nullHi: newest}, // Metadata
+						{kind: kindInt16, lo: 8, hi: newest},                                             // ErrorCode
+					}},
+				}},
+				{kind: kindInt16, lo: 8, hi: newest}, // ErrorCode
+			}},
+		}},
+	},
+	10: { // FindCoordinator
+		{lo: 0, hi: 6, flexible: 3, fields: []field{
+			{kind: kindInt32, lo: 1, hi: newest},                                   // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: 3},                                        // ErrorCode
+			{kind: kindString, lo: 1, hi: 3, nullable: true, nullLo: 1, nullHi: 3}, // ErrorMessage
+			{kind: kindInt32, lo: 0, hi: 3},                                        // NodeId
+			{kind: kindString, lo: 0, hi: 3},                                       // Host
+			{kind: kindInt32, lo: 0, hi: 3},                                        // Port
+			{kind: kindArray, elem: kindStruct, lo: 4, hi: newest, mem: 80, fields: []field{ // Coordinators
+				{kind: kindString, lo: 4, hi: newest},                                            // Key
+				{kind: kindInt32, lo: 4, hi: newest},                                             // NodeId
+				{kind: kindString, lo: 4, hi: newest},                                            // Host
+				{kind: kindInt32, lo: 4, hi: newest},                                             // Port
+				{kind: kindInt16, lo: 4, hi: newest},                                             // ErrorCode
+				{kind: kindString, lo: 4, hi: newest, nullable: true, nullLo: 4, nullHi: newest}, // ErrorMessage
+			}},
+		}},
+	},
+	16: { // ListGroups
+		{lo: 0, hi: 5, flexible: 3, fields: []field{
+			{kind: kindInt32, lo: 1, hi: newest}, // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 72, fields: []field{ // Groups
+				{kind: kindString, lo: 0, hi: newest}, // GroupId
+				{kind: kindString, lo: 0, hi: newest}, // ProtocolType
+				{kind: kindString, lo: 4, hi: newest}, // GroupState
+				{kind: kindString, lo: 5, hi: newest}, // GroupType
+			}},
+		}},
+	},
+	18: { // ApiVersions
+		{lo: 0, hi: 5, flexible: 3, fields: []field{
+			{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 32, fields: []field{ // ApiKeys
+				{kind: kindInt16, lo: 0, hi: newest}, // ApiKey
+				{kind: kindInt16, lo: 0, hi: newest}, // MinVersion
+				{kind: kindInt16, lo: 0, hi: newest}, // MaxVersion
+			}},
+			{kind: kindInt32, lo: 1, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 3, hi: newest, tagged: true, tag: 0, mem: 40, fields: []field{ // SupportedFeatures
+				{kind: kindString, lo: 3, hi: newest}, // Name
+				{kind: kindInt16, lo: 3, hi: newest},  // MinVersion
+				{kind: kindInt16, lo: 3, hi: newest},  // MaxVersion
+			}},
+			{kind: kindInt64, lo: 3, hi: newest, tagged: true, tag: 1}, // FinalizedFeaturesEpoch
+			{kind: kindArray, elem: kindStruct, lo: 3, hi: newest, tagged: true, tag: 2, mem: 40, fields: []field{ // FinalizedFeatures
+				{kind: kindString, lo: 3, hi: newest}, // Name
+				{kind: kindInt16, lo: 3, hi: newest},  // MaxVersionLevel
+				{kind: kindInt16, lo: 3, hi: newest},  // MinVersionLevel
+			}},
+			{kind: kindInt8, lo: 3, hi: newest, tagged: true, tag: 3}, // ZkMigrationReady
+		}},
+	},
+	23: { // OffsetForLeaderEpoch
+		{lo: 2, hi: 4, flexible: 4, fields: []field{
+			{kind: kindInt32, lo: 2, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 48, fields: []field{ // Topics
+				{kind: kindString, lo: 0, hi: newest}, // Topic
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 40, fields: []field{ // Partitions
+					{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+					{kind: kindInt32, lo: 0, hi: newest}, // Partition
+					{kind: kindInt32, lo: 1, hi: newest}, // LeaderEpoch
+					{kind: kindInt64, lo: 0, hi: newest}, // EndOffset
+				}},
+			}},
+		}},
+	},
+	29: { // DescribeAcls
+		{lo: 1, hi: 3, flexible: 2, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest},                                             // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+			{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 64, fields: []field{ // Resources
+				{kind: kindInt8, lo: 0, hi: newest},   // ResourceType
+				{kind: kindString, lo: 0, hi: newest}, // ResourceName
+				{kind: kindInt8, lo: 1, hi: newest},   // PatternType
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 56, fields: []field{ // Acls
+					{kind: kindString, lo: 0, hi: newest}, // Principal
+					{kind: kindString, lo: 0, hi: newest}, // Host
+					{kind: kindInt8, lo: 0, hi: newest},   // Operation
+					{kind: kindInt8, lo: 0, hi: newest},   // PermissionType
+				}},
+			}},
+		}},
+	},
+	32: { // DescribeConfigs
+		{lo: 1, hi: 4, flexible: 4, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 80, fields: []field{ // Results
+				{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+				{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+				{kind: kindInt8, lo: 0, hi: newest},                                              // ResourceType
+				{kind: kindString, lo: 0, hi: newest},                                            // ResourceName
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 112, fields: []field{ // Configs
+					{kind: kindString, lo: 0, hi: newest},                                            // Name
+					{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // Value
+					{kind: kindInt8, lo: 0, hi: newest},                                              // ReadOnly
+					{kind: kindInt8, lo: 1, hi: newest},                                              // ConfigSource
+					{kind: kindInt8, lo: 0, hi: newest},                                              // IsSensitive
+					{kind: kindArray, elem: kindStruct, lo: 1, hi: newest, mem: 48, fields: []field{ // Synonyms
+						{kind: kindString, lo: 1, hi: newest},                                            // Name
+						{kind: kindString, lo: 1, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // Value
+						{kind: kindInt8, lo: 1, hi: newest},                                              // Source
+					}},
+					{kind: kindInt8, lo: 3, hi: newest},                                              // ConfigType
+					{kind: kindString, lo: 3, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // Documentation
+				}},
+			}},
+		}},
+	},
+	48: { // DescribeClientQuotas
+		{lo: 0, hi: 1, flexible: 1, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest},                                             // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+			{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest, mem: 56, fields: []field{ // Entries
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 40, fields: []field{ // Entity
+					{kind: kindString, lo: 0, hi: newest},                                            // EntityType
+					{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // EntityName
+				}},
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 32, fields: []field{ // Values
+					{kind: kindString, lo: 0, hi: newest}, // Key
+					{kind: kindInt64, lo: 0, hi: newest},  // Value
+				}},
+			}},
+		}},
+	},
+	50: { // DescribeUserScramCredentials
+		{lo: 0, hi: 0, flexible: 0, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest},                                             // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+			{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 72, fields: []field{ // Results
+				{kind: kindString, lo: 0, hi: newest},                                            // User
+				{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+				{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 24, fields: []field{ // CredentialInfos
+					{kind: kindInt8, lo: 0, hi: newest},  // Mechanism
+					{kind: kindInt32, lo: 0, hi: newest}, // Iterations
+				}},
+			}},
+		}},
+	},
+	74: { // ListConfigResources
+		{lo: 0, hi: 1, flexible: 0, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest}, // ThrottleTimeMs
+			{kind: kindInt16, lo: 0, hi: newest}, // ErrorCode
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 32, fields: []field{ // ConfigResources
+				{kind: kindString, lo: 0, hi: newest}, // ResourceName
+				{kind: kindInt8, lo: 1, hi: newest},   // ResourceType
+			}},
+		}},
+	},
+	90: { // DescribeShareGroupOffsets
+		{lo: 0, hi: 1, flexible: 0, fields: []field{
+			{kind: kindInt32, lo: 0, hi: newest}, // ThrottleTimeMs
+			{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 72, fields: []field{ // Groups
+				{kind: kindString, lo: 0, hi: newest}, // GroupId
+				{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 64, fields: []field{ // Topics
+					{kind: kindString, lo: 0, hi: newest}, // TopicName
+					{kind: kindUUID, lo: 0, hi: newest},   // TopicId
+					{kind: kindArray, elem: kindStruct, lo: 0, hi: newest, mem: 64, fields: []field{ // Partitions
+						{kind: kindInt32, lo: 0, hi: newest},                                             // PartitionIndex
+						{kind: kindInt64, lo: 0, hi: newest},                                             // StartOffset
+						{kind: kindInt32, lo: 0, hi: newest},                                             // LeaderEpoch
+						{kind: kindInt64, lo: 1, hi: newest},                                             // Lag
+						{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+						{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+					}},
+				}},
+				{kind: kindInt16, lo: 0, hi: newest},                                             // ErrorCode
+				{kind: kindString, lo: 0, hi: newest, nullable: true, nullLo: 0, nullHi: newest}, // ErrorMessage
+			}},
+		}},
+	},
+}

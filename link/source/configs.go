@@ -1,13 +1,11 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Configs are the settings of one topic or group, or why they are not known. Secret and unset ones are left out.
@@ -54,18 +52,19 @@ func (s *Source) GroupConfigs(ctx context.Context) (map[string]Configs, error) {
 		}
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
-		var groups []string
-		var rejection error
-		err := c.ask(ctx, req, func(w *protocol.WireReader) {
-			rejection = code(w)
-			each(w, 3, func() {
-				groups = append(groups, w.Str(""))
-				w.Int8() // the type of the resource
-				w.Require(len(groups) <= maxEntries)
-			})
-		})
-		if err := cmp.Or(err, rejection); err != nil {
+		resp, err := ask[*kmsg.ListConfigResourcesResponse](ctx, c, req)
+		if err != nil {
 			return nil, err
+		}
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return nil, err
+		}
+		if len(resp.ConfigResources) > maxEntries {
+			return nil, malformed(resp, "too many groups")
+		}
+		var groups []string
+		for _, r := range resp.ConfigResources {
+			groups = append(groups, r.Name)
 		}
 		return c.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 	})
@@ -81,43 +80,33 @@ func (c *conn) configs(ctx context.Context, of kmsg.ConfigResourceType, names []
 				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: of, ResourceName: name})
 			}
 		}
-		err := c.ask(ctx, req, func(w *protocol.WireReader) {
-			each(w, 7, func() {
-				name, configs := readConfigs(w)
-				if _, asked := all[name]; asked {
-					all[name] = configs
-				}
-			})
-		})
+		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, req)
 		if err != nil {
 			return nil, err
+		}
+		for _, r := range resp.Resources {
+			if len(r.Configs) > maxKeys {
+				return nil, malformed(resp, "too many settings")
+			}
+			if _, asked := all[r.ResourceName]; asked {
+				all[r.ResourceName] = configsOf(r)
+			}
 		}
 	}
 	return all, nil
 }
 
-func readConfigs(w *protocol.WireReader) (topic string, c Configs) {
-	err := explained(w)
-	w.Int8() // the type of the resource
-	topic, values := w.Str(""), map[string]Config{}
-	each(w, 9, func() {
-		key := w.Str("")
-		value, null := w.NullableStr("")
-		w.Int8() // read only
-		source := kmsg.ConfigSource(w.Int8())
-		w.Int8()                                                          // sensitive, and then null
-		each(w, 4, func() { nullableText(w); nullableText(w); w.Int8() }) // synonyms
-		w.Int8()                                                          // type
-		nullableText(w)                                                   // documentation
-		if !null {
-			values[key] = Config{Value: value, Origin: originOf(source)}
-		}
-		w.Require(len(values) <= maxKeys)
-	})
-	if err != nil {
-		return topic, Configs{Err: err}
+func configsOf(r kmsg.DescribeConfigsResponseResource) Configs {
+	if err := explained(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Configs{Err: err}
 	}
-	return topic, Configs{Values: values}
+	values := map[string]Config{}
+	for _, c := range r.Configs {
+		if c.Value != nil { // a secret is null too
+			values[c.Name] = Config{Value: *c.Value, Origin: originOf(c.Source)}
+		}
+	}
+	return Configs{Values: values}
 }
 
 func originOf(source kmsg.ConfigSource) Origin {

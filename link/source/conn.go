@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -129,61 +130,59 @@ func (c *conn) expires() bool {
 	return ok && s.Stale()
 }
 
-// ask sends req in the newest version that both sides speak. read gets the answer behind its throttle
-// time, and leaves the last tagged fields. A broker that throttles holds back the next answer by itself.
-func (c *conn) ask(ctx context.Context, req kmsg.Request, read func(w *protocol.WireReader)) error {
+// ask sends req in the newest version that both sides speak. R is the type of its response. A broker that throttles holds back the
+// next response by itself.
+func ask[R kmsg.Response](ctx context.Context, c *conn, req kmsg.Request) (none R, _ error) {
 	version, err := c.versions.common(kmsg.Key(req.Key()))
 	if err != nil {
-		return err
+		return none, err
 	}
 	req.SetVersion(version)
-	w, err := c.exchange(ctx, req)
-	if err != nil {
-		return err
-	}
-	w.Int32()
-	read(w)
-	if w.SkipTags(); w.Failed() {
-		return fmt.Errorf("%s: %w", apiname.Of(req.Key()), errMalformed)
-	}
-	return nil
+	return exchange[R](ctx, c, req)
 }
 
-func (c *conn) exchange(ctx context.Context, req kmsg.Request) (*protocol.WireReader, error) {
+func exchange[R kmsg.Response](ctx context.Context, c *conn, req kmsg.Request) (none R, _ error) {
 	frame, err := c.wire.Do(ctx, req, nil)
 	if err != nil {
 		if c.id == anyBroker && errors.Unwrap(err) != nil {
 			err = errors.Unwrap(err) // it has no id to be named by
 		}
-		return nil, err
+		return none, err
 	}
 	_, body, err := protocol.ReadResponseHeader(frame, req.Key(), req.IsFlexible())
-	w := protocol.NewWireReader(body, req.IsFlexible())
-	return &w, err
-}
-
-// each reads an array of structs, of which each takes at least least bytes. It ends with the first fault.
-func each(w *protocol.WireReader, least int, read func()) {
-	for n := w.NullableCount(least); n > 0 && !w.Failed(); n-- {
-		read()
-		w.SkipTags()
+	if err != nil {
+		return none, err
 	}
+	resp := req.ResponseKind().(R)
+	return resp, decode(body, resp)
 }
 
-// nullableText reads a string, which is empty for null.
-func nullableText(w *protocol.WireReader) string {
-	s, _ := w.NullableStr("")
-	return s
+func decode(body []byte, resp kmsg.Response) error {
+	if err := protocol.DecodeResponse(body, resp); err != nil {
+		return malformed(resp, err.Error())
+	}
+	return nil
 }
 
-// code reads an error code.
-func code(w *protocol.WireReader) error { return kerr.ErrorForCode(w.Int16()) }
+func malformed(resp kmsg.Response, reason string) error {
+	return fmt.Errorf("%s: %w: %s", apiname.Of(resp.Key()), errMalformed, reason)
+}
 
-// explained reads an error code and its message.
-func explained(w *protocol.WireReader) error {
-	err, message := code(w), nullableText(w)
-	if err == nil || message == "" {
+// orEmpty returns a nullable string, which is empty for null.
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+// explained returns the error for a code, with the source's message.
+func explained(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err == nil || orEmpty(message) == "" {
 		return err
 	}
-	return fmt.Errorf("%w (%.200q)", err, message)
+	return fmt.Errorf("%w (%.200q)", err, *message)
 }
+
+func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

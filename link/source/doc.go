@@ -10,6 +10,6 @@
 // to itself while it runs, so a query that never gets a response blocks no other query.
 // A query's goroutines end before it returns.
 //
-// The source cluster is not trusted. Responses are decoded by hand, because kmsg spends memory and
-// time on whatever counts a response claims.
+// The source cluster is not trusted. Responses go through protocol.DecodeResponse, because kmsg alone spends
+// memory and time on whatever counts a response claims.
 package source

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/replication"
 )
 
 // End is the log start and the high watermark of a partition, or why they are not known.
@@ -40,7 +41,7 @@ func (s *Source) WrittenEnds(ctx context.Context, ids []metadata.PartitionID) ma
 // FirstTimestamps returns the timestamps of the partitions' first records, without those that are unknown.
 func (s *Source) FirstTimestamps(ctx context.Context, ids []metadata.PartitionID) (timestamps []time.Time) {
 	query := func(ctx context.Context, c *conn, v *View, led []metadata.PartitionID) (map[metadata.PartitionID]End, error) {
-		firsts, err := c.listOffsets(ctx, v, slices.SortedFunc(slices.Values(led), byTopic), consumerID, 0)
+		firsts, err := c.listOffsets(ctx, v, led, consumerID, 0)
 		ends := make(map[metadata.PartitionID]End, len(firsts))
 		for id, first := range firsts {
 			ends[id] = End{firstMs: first.timestamp, Err: first.err}
@@ -57,7 +58,7 @@ func (s *Source) FirstTimestamps(ctx context.Context, ids []metadata.PartitionID
 
 // The replica ids of clients. Both need only the right to describe a topic.
 const (
-	consumerID  = -1
+	consumerID  = protocol.ConsumerID
 	debuggingID = -2
 )
 
@@ -116,21 +117,15 @@ func (v *View) leader(id metadata.PartitionID) (int32, error) {
 	}
 }
 
-// The timestamps that ask for the ends of a log.
-const (
-	latest   = -1
-	earliest = -2
-)
-
 // ends asks one broker for partitions, which v has. ListOffsets names topics by name. So the broker
 // is then asked whether it still has their ids.
 func (c *conn) ends(ctx context.Context, v *View, ids []metadata.PartitionID, asker int32) (map[metadata.PartitionID]End, error) {
 	ids = slices.SortedFunc(slices.Values(ids), byTopic)
-	starts, err := c.listOffsets(ctx, v, ids, asker, earliest)
+	starts, err := c.listOffsets(ctx, v, ids, asker, replication.TimestampEarliest)
 	if err != nil {
 		return nil, err
 	}
-	marks, err := c.listOffsets(ctx, v, ids, asker, latest)
+	marks, err := c.listOffsets(ctx, v, ids, asker, replication.TimestampLatest)
 	if err != nil {
 		return nil, err
 	}
@@ -165,33 +160,26 @@ type listed struct {
 	err               error
 }
 
-// listOffsets asks for partitions, of which those of one topic stand together.
+// listOffsets asks for partitions, which v has.
 func (c *conn) listOffsets(ctx context.Context, v *View, ids []metadata.PartitionID, asker int32, timestamp int64) (map[metadata.PartitionID]listed, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = asker
 	offsets := make(map[metadata.PartitionID]listed, len(ids))
-	for i, id := range ids {
+	times, epochs := map[protocol.TopicPartition]int64{}, map[protocol.TopicPartition]int32{}
+	for _, id := range ids {
 		t, p, _ := v.partition(id)
-		if i == 0 || id.Topic != ids[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name})
-		}
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, kmsg.ListOffsetsRequestTopicPartition{
-			Partition: id.Partition, CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: timestamp,
-		})
-		offsets[id] = listed{err: errLeftOut}
+		named := protocol.TopicPartition{Topic: t.Name, Partition: id.Partition}
+		times[named], epochs[named], offsets[id] = timestamp, p.LeaderEpoch, listed{err: errLeftOut}
 	}
-	return offsets, c.ask(ctx, req, func(w *protocol.WireReader) {
-		each(w, 3, func() {
-			t := v.Topics[w.Str("")]
-			each(w, 27, func() {
-				index, err := w.Int32(), code(w)
-				timestamp, offset := w.Int64(), w.Int64()
-				w.Int32() // leader epoch
-				if t != nil {
-					offsets[metadata.PartitionID{Topic: t.ID, Partition: index}] = listed{offset, timestamp, err}
-				}
-			})
-		})
-	})
+	query := protocol.OffsetQuery{Times: times, LeaderEpoch: func(tp protocol.TopicPartition) int32 { return epochs[tp] }, WithoutWaiting: true}
+	resp, err := ask[*kmsg.ListOffsetsResponse](ctx, c, query.Request(spoken[kmsg.ListOffsets].max, asker))
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range resp.Topics {
+		if t := v.Topics[topic.Topic]; t != nil {
+			for _, p := range topic.Partitions {
+				offsets[metadata.PartitionID{Topic: t.ID, Partition: p.Partition}] = listed{p.Offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode)}
+			}
+		}
+	}
+	return offsets, nil
 }

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // EpochAt asks the leader in which leader epoch an offset of its log was written. It knows that also
@@ -80,13 +80,14 @@ func (c *conn) epochEnd(ctx context.Context, topic string, p kmsg.OffsetForLeade
 
 // askEpochEnds sends a request, and calls take for each partition of the response.
 func (c *conn) askEpochEnds(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest, take func(topic string, partition int32, end End)) error {
-	return c.ask(ctx, req, func(w *protocol.WireReader) {
-		each(w, 3, func() {
-			topic := nullableText(w)
-			each(w, 19, func() {
-				err, partition, epoch := code(w), w.Int32(), w.Int32()
-				take(topic, partition, End{End: w.Int64(), Epoch: epoch, Err: err})
-			})
-		})
-	})
+	resp, err := ask[*kmsg.OffsetForLeaderEpochResponse](ctx, c, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			take(t.Topic, p.Partition, End{End: p.EndOffset, Epoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)})
+		}
+	}
+	return nil
 }

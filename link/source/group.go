@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Group asks a group's coordinator for its state, and then for its stable offsets. A group that does not exist has neither members nor
@@ -62,21 +59,23 @@ func (s *Source) Commit(ctx context.Context, group string, offsets []Offset) err
 		})
 	}
 	return s.askCoordinator(ctx, group, func(ctx context.Context, c *conn) error {
-		var rejected error
-		responses := 0
-		err := c.ask(ctx, req, func(w *protocol.WireReader) {
-			each(w, 3, func() {
-				topic := nullableText(w)
-				each(w, 7, func() {
-					responses++
-					if partition, err := w.Int32(), code(w); err != nil && rejected == nil {
-						rejected = fmt.Errorf("%.249s-%d: %w", topic, partition, err)
-					}
-				})
-			})
-			w.Require(responses == len(offsets))
-		})
-		return cmp.Or(err, rejected)
+		resp, err := ask[*kmsg.OffsetCommitResponse](ctx, c, req)
+		if err != nil {
+			return err
+		}
+		committed := 0
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					return fmt.Errorf("%.249s-%d: %w", t.Topic, p.Partition, err)
+				}
+				committed++
+			}
+		}
+		if committed != len(offsets) {
+			return malformed(resp, "its partitions are not those of the request")
+		}
+		return nil
 	})
 }
 
@@ -96,35 +95,30 @@ func (s *Source) askCoordinator(ctx context.Context, group string, query func(co
 	}
 }
 
-func (c *conn) findCoordinator(ctx context.Context, group string) (coordinator endpoint, _ error) {
-	rejected := errLeftOut
-	err := c.ask(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}, func(w *protocol.WireReader) {
-		each(w, 14, func() {
-			nullableText(w) // key
-			id, host, port := w.Int32(), nullableText(w), w.Int32()
-			coordinator, rejected = endpoint{id, net.JoinHostPort(host, strconv.Itoa(int(port)))}, code(w)
-			nullableText(w) // error message
-		})
-	})
-	return coordinator, cmp.Or(err, rejected)
+func (c *conn) findCoordinator(ctx context.Context, group string) (endpoint, error) {
+	resp, err := ask[*kmsg.FindCoordinatorResponse](ctx, c, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}})
+	if err != nil || len(resp.Coordinators) == 0 {
+		return endpoint{}, cmp.Or(err, errLeftOut)
+	}
+	found := resp.Coordinators[0]
+	return endpoint{found.NodeID, hostPort(found.Host, found.Port)}, kerr.ErrorForCode(found.ErrorCode)
 }
 
 // listGroups returns the groups that a broker coordinates, without their offsets. incomplete is the error in the response.
 func (c *conn) listGroups(ctx context.Context) (groups []GroupOffsets, incomplete, err error) {
-	req := kmsg.NewPtrListGroupsRequest()
-	err = c.ask(ctx, req, func(w *protocol.WireReader) {
-		incomplete = code(w)
-		each(w, 4, func() {
-			g := GroupOffsets{Group: w.Str("")}
-			nullableText(w) // a classic group may call its protocol anything
-			state := nullableText(w)
-			g.HasMembers = !strings.EqualFold(state, "Empty") && !strings.EqualFold(state, "Dead")
-			if req.Version >= 5 {
-				g.Share = strings.EqualFold(nullableText(w), "share")
-			}
-			groups = append(groups, g)
-			w.Require(len(groups) <= maxEntries)
+	resp, err := ask[*kmsg.ListGroupsResponse](ctx, c, kmsg.NewPtrListGroupsRequest())
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(resp.Groups) > maxEntries {
+		return nil, nil, malformed(resp, "too many groups")
+	}
+	for _, g := range resp.Groups {
+		groups = append(groups, GroupOffsets{
+			Group:      g.Group,
+			Share:      strings.EqualFold(g.GroupType, "share"), // a classic group may call its protocol anything
+			HasMembers: !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead"),
 		})
-	})
-	return groups, incomplete, err
+	}
+	return groups, kerr.ErrorForCode(resp.ErrorCode), nil
 }

@@ -3,15 +3,12 @@ package source
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // maxBrokers bounds the brokers of a source: some questions take a connection to each.
@@ -39,40 +36,36 @@ func (c *conn) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic)
 }
 
 func (c *conn) askMetadata(ctx context.Context, req *kmsg.MetadataRequest) (*described, error) {
-	m := &described{brokers: map[int32]string{}}
-	return m, c.ask(ctx, req, func(w *protocol.WireReader) {
-		each(w, 11, func() {
-			id, host, port := w.Int32(), w.Str(""), w.Int32()
-			nullableText(w) // rack
-			m.brokers[id] = net.JoinHostPort(host, strconv.Itoa(int(port)))
-			w.Require(id >= 0 && len(m.brokers) <= maxBrokers)
-		})
-		m.cluster = nullableText(w)
-		w.Int32() // controller
-		each(w, 26, func() { m.topics = append(m.topics, readTopic(w)) })
-	})
+	resp, err := ask[*kmsg.MetadataResponse](ctx, c, req)
+	if err != nil {
+		return nil, err
+	}
+	m := &described{cluster: orEmpty(resp.ClusterID), brokers: map[int32]string{}}
+	for _, b := range resp.Brokers {
+		if m.brokers[b.NodeID] = hostPort(b.Host, b.Port); b.NodeID < 0 || len(m.brokers) > maxBrokers {
+			return nil, malformed(resp, "too many brokers, or a negative id")
+		}
+	}
+	for i := range resp.Topics {
+		m.topics = append(m.topics, topicOf(&resp.Topics[i]))
+	}
+	return m, nil
 }
 
-func readTopic(w *protocol.WireReader) describedTopic {
-	t := describedTopic{err: code(w), Topic: &Topic{Name: nullableText(w), ID: w.UUID()}}
-	w.Int8() // internal
-	t.Partitions = make([]Partition, w.NullableCount(18))
+func topicOf(said *kmsg.MetadataResponseTopic) describedTopic {
+	t := describedTopic{
+		Topic: &Topic{Name: orEmpty(said.Topic), ID: said.TopicID, Partitions: make([]Partition, len(said.Partitions))},
+		err:   kerr.ErrorForCode(said.ErrorCode), operations: said.AuthorizedOperations,
+	}
 	seen := make([]bool, len(t.Partitions))
-	for range t.Partitions {
-		w.Int16() // the error says no more than the leader does
-		index := int(w.Int32())
-		p := Partition{Leader: max(w.Int32(), noLeader), LeaderEpoch: max(w.Int32(), -1), Replicas: w.NullableCount(4)}
-		w.Skip(4 * p.Replicas)
-		w.Skip(4 * w.NullableCount(4)) // in sync
-		w.Skip(4 * w.NullableCount(4)) // offline
-		w.SkipTags()
-		if index < 0 || index >= len(seen) || seen[index] {
+	for _, p := range said.Partitions { // a partition's error says no more than its leader does
+		if p.Partition < 0 || int(p.Partition) >= len(seen) || seen[p.Partition] {
 			t.err = kerr.LeaderNotAvailable // a broker with ZooKeeper learns of partitions one by one
 			continue
 		}
-		t.Partitions[index], seen[index] = p, true
+		t.Partitions[p.Partition] = Partition{Leader: max(p.Leader, noLeader), LeaderEpoch: max(p.LeaderEpoch, -1), Replicas: len(p.Replicas)}
+		seen[p.Partition] = true
 	}
-	t.operations = w.Int32()
 	return t
 }
 

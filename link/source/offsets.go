@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // GroupOffsets are the committed offsets of a group, or the start offsets of a share group.
@@ -204,21 +202,25 @@ func (c *conn) fetchOffsets(ctx context.Context, groups []string, requireStable 
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
 	}
+	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, c, req)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Groups) > len(groups) {
+		return nil, malformed(resp, "too many groups")
+	}
 	responses := map[string]groupResult{}
-	return responses, c.ask(ctx, req, func(w *protocol.WireReader) {
-		each(w, 5, func() {
-			a := groupResult{GroupOffsets: GroupOffsets{Group: w.Str("")}}
-			each(w, 3, func() {
-				topic := w.Str("")
-				each(w, 20, func() {
-					a.add(Offset{Topic: topic, Partition: w.Int32(), Offset: w.Int64(), LeaderEpoch: w.Int32(), Metadata: nullableText(w)}, code(w))
-				})
-			})
-			a.err = cmp.Or(code(w), a.err)
-			responses[a.Group] = a
-			w.Require(len(responses) <= len(groups))
-		})
-	})
+	for _, g := range resp.Groups {
+		a := groupResult{GroupOffsets{Group: g.Group}, kerr.ErrorForCode(g.ErrorCode)}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				o := Offset{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: orEmpty(p.Metadata)}
+				a.add(o, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+		responses[g.Group] = a
+	}
+	return responses, nil
 }
 
 func (c *conn) shareStarts(ctx context.Context, groups []string) (map[string]groupResult, error) {
@@ -226,24 +228,22 @@ func (c *conn) shareStarts(ctx context.Context, groups []string) (map[string]gro
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
+	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, req)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Groups) > len(groups) {
+		return nil, malformed(resp, "too many groups")
+	}
 	responses := map[string]groupResult{}
-	return responses, c.ask(ctx, req, func(w *protocol.WireReader) {
-		each(w, 6, func() {
-			a := groupResult{GroupOffsets: GroupOffsets{Group: w.Str(""), Share: true}}
-			each(w, 19, func() {
-				topic := w.Str("")
-				w.UUID()
-				each(w, 20, func() {
-					o := Offset{Topic: topic, Partition: w.Int32(), Offset: w.Int64(), LeaderEpoch: w.Int32()}
-					if req.Version >= 1 {
-						w.Int64() // lag
-					}
-					a.add(o, explained(w))
-				})
-			})
-			a.err = cmp.Or(explained(w), a.err)
-			responses[a.Group] = a
-			w.Require(len(responses) <= len(groups))
-		})
-	})
+	for _, g := range resp.Groups {
+		a := groupResult{GroupOffsets{Group: g.GroupID, Share: true}, explained(g.ErrorCode, g.ErrorMessage)}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				a.add(Offset{Topic: t.Topic, Partition: p.Partition, Offset: p.StartOffset, LeaderEpoch: p.LeaderEpoch}, explained(p.ErrorCode, p.ErrorMessage))
+			}
+		}
+		responses[g.GroupID] = a
+	}
+	return responses, nil
 }

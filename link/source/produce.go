@@ -3,7 +3,6 @@ package source
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 )
 
 // ErrNotSent is in the error of a Write that the source has certainly not received.
@@ -62,40 +60,31 @@ func readProduceResponse(body []byte, version int16, writes []*Write) (throttle 
 	for _, write := range writes {
 		write.Err, ids[write.topic] = errLeftOut, write.Topic
 	}
-	w := new(protocol.NewWireReader(body, true))
-	each(w, 3, func() {
-		var id metadata.PartitionID
-		if version >= producesByID {
-			id.Topic = w.UUID()
-		} else {
-			id.Topic = ids[w.Str("")]
-		}
-		each(w, 33, func() {
-			id.Partition = w.Int32()
-			i, sent := slices.BinarySearchFunc(writes, id, func(write *Write, id metadata.PartitionID) int { return byTopic(write.PartitionID, id) })
-			if w.Require(sent); sent {
-				writes[i].readOutcome(w)
-			}
-		})
-	})
-	throttle = min(max(time.Duration(w.Int32())*time.Millisecond, 0), maxMuteTime)
-	if w.SkipTags(); w.Failed() {
-		return 0, fmt.Errorf("Produce: %w", errMalformed)
+	resp := &kmsg.ProduceResponse{Version: version}
+	if err := decode(body, resp); err != nil {
+		return 0, err
 	}
-	return throttle, nil
+	for _, t := range resp.Topics {
+		if version < producesByID {
+			t.TopicID = ids[t.Topic]
+		}
+		for _, p := range t.Partitions {
+			id := metadata.PartitionID{Topic: t.TopicID, Partition: p.Partition}
+			i, sent := slices.BinarySearchFunc(writes, id, func(write *Write, id metadata.PartitionID) int { return byTopic(write.PartitionID, id) })
+			if !sent || p.ErrorCode == 0 && p.BaseOffset < 0 {
+				return 0, malformed(resp, "it has a partition that was not sent, or neither an offset nor an error")
+			}
+			writes[i].takeOutcome(p)
+		}
+	}
+	return min(max(time.Duration(resp.ThrottleMillis)*time.Millisecond, 0), maxMuteTime), nil
 }
 
-func (write *Write) readOutcome(w *protocol.WireReader) {
-	rejection := Rejection{Code: kerr.TypedErrorForCode(w.Int16())}
-	write.BaseOffset, write.LogAppendTime, write.LogStartOffset = w.Int64(), w.Int64(), w.Int64()
-	each(w, 6, func() {
-		rejection.Records = append(rejection.Records, kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: w.Int32(), ErrorMessage: new(nullableText(w))})
-	})
-	rejection.Message = nullableText(w)
-	if write.Err = nil; rejection.Code != nil {
-		write.Err = new(rejection)
+func (write *Write) takeOutcome(p kmsg.ProduceResponseTopicPartition) {
+	write.BaseOffset, write.LogAppendTime, write.LogStartOffset, write.Err = p.BaseOffset, p.LogAppendTime, p.LogStartOffset, nil
+	if p.ErrorCode != 0 {
+		write.Err = &Rejection{Code: kerr.TypedErrorForCode(p.ErrorCode), Message: orEmpty(p.ErrorMessage), Records: p.ErrorRecords}
 	}
-	w.Require(write.Err != nil || write.BaseOffset >= 0)
 }
 
 // Unwritable lists the topics that the client may describe, and on which it lacks WRITE.

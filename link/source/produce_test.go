@@ -24,6 +24,9 @@ func responseToTwo(version int16) []byte {
 		{Partition: 1, ErrorCode: kerr.InvalidRecord.Code, ErrorMessage: new("no key"), ErrorRecords: []kmsg.ProduceResponseTopicPartitionErrorRecord{{RelativeOffset: 4}}},
 		{Partition: 0, BaseOffset: 7, LogAppendTime: 8, LogStartOffset: 2},
 	}}}}
+	for i := range resp.Topics[0].Partitions {
+		resp.Topics[0].Partitions[i].CurrentLeader.Default() // or kmsg writes this tagged field also in a version that lacks it
+	}
 	return resp.AppendTo(nil)
 }
 

@@ -16,7 +16,8 @@ type versionRange struct{ min, max int16 }
 // versions are those of each API that one side speaks.
 type versions map[kmsg.Key]versionRange
 
-// spoken are the versions whose answers this package reads. All of them are flexible.
+// spoken are the versions whose answers this package reads. All of them are flexible. A new API also needs its key in
+// protocol/internal/gen.
 var spoken = versions{
 	kmsg.Produce:                      {9, producesByID},
 	kmsg.FindCoordinator:              {4, 4},
@@ -47,19 +48,15 @@ func (v versions) common(key kmsg.Key) (int16, error) {
 
 // askVersions asks in version 0, which every release answers.
 func (c *conn) askVersions(ctx context.Context) (versions, error) {
-	w, err := c.exchange(ctx, kmsg.NewPtrApiVersionsRequest())
+	resp, err := exchange[*kmsg.ApiVersionsResponse](ctx, c, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return nil, err
 	}
-	err, v := code(w), versions{}
-	for range w.Count(6) {
-		key := kmsg.Key(w.Int16())
-		v[key] = versionRange{w.Int16(), w.Int16()}
+	v := versions{}
+	for _, api := range resp.ApiKeys {
+		v[kmsg.Key(api.ApiKey)] = versionRange{api.MinVersion, api.MaxVersion}
 	}
-	if err == nil && w.Failed() {
-		err = errMalformed
-	}
-	return v, err
+	return v, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // releases has, newest first, a version that came with each release of Kafka that can be told by one.

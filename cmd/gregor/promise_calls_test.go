@@ -30,6 +30,11 @@ func TestPromisedCalls(t *testing.T) {
 		w.facts = append(w.facts, fmt.Sprintf("call %s has the layout %q", part.Call, layouts[part.Layout]))
 		w.walk("call "+part.Call+" "+part.Path, part.Type, nil)
 	}
+	for _, fact := range w.facts {
+		if strings.Contains(fact, " request.args.args ") { // COMPAT(0.10)
+			t.Errorf("%s: a node could not tell the flat layout from the standard one", fact)
+		}
+	}
 	for _, f := range tagged.Fields() {
 		w.facts = append(w.facts, fmt.Sprintf("tag %d of %s is %q", f.Tag, f.Message, f.Name))
 	}

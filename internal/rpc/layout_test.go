@@ -83,3 +83,29 @@ func TestResponsesOfThePreviousRelease(t *testing.T) {
 		}
 	}
 }
+
+// The next release sends every call in the standard layout.
+func TestEveryLayoutAcceptsTheStandardOne(t *testing.T) {
+	type operation struct {
+		Args    count `json:"args"`
+		Retried bool  `json:"retried,omitempty"`
+	}
+	for _, layout := range []Layout{Flat, Question, WrappedResult} {
+		echoesInBothLayouts(t, layout, count{1})
+		echoesInBothLayouts(t, layout, operation{count{1}, true})
+	}
+}
+
+func echoesInBothLayouts[T comparable](t *testing.T, released Layout, sent T) {
+	t.Helper()
+	server := New(1, nil)
+	DefineAs[T, T](released, "c").Handle(server, func(_ context.Context, req T) (T, error) { return req, nil })
+	client := New(2, func(ctx context.Context, _ int32, message []byte) ([]byte, error) {
+		return server.Answer(ctx, message), nil
+	})
+	for _, layout := range []Layout{released, standard} {
+		if got, err := DefineAs[T, T](layout, "c").Ask(t.Context(), client, 1, sent); got != sent || err != nil {
+			t.Errorf("%+v in the layout %+v of a call with %+v: %+v, %v", sent, layout, released, got, err)
+		}
+	}
+}

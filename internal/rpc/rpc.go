@@ -10,7 +10,7 @@
 // response carries either a result, or an error code with a text. Callers decide by the code, with errors.Is, and never
 // by the text. Whether the handler runs on this node or on another one, the caller sees the same code and the same text.
 //
-// Nodes of different releases call each other during an upgrade. Therefore the name, the layout and the JSON fields of a
+// Nodes of different releases call each other during an upgrade. Therefore the name and the JSON fields of a
 // released call must not change, and a new field must be one that the previous release may ignore. release/promise/calls.txt
 // lists the released calls.
 package rpc
@@ -49,13 +49,15 @@ func DefineAs[Request, Response any](layout Layout, name string) Call[Request, R
 // Handle registers the handler of a call. The handler's context ends at the caller's deadline. All handlers must be
 // registered before the router is used.
 func (c Call[Request, Response]) Handle(r *Router, handle func(context.Context, Request) (Response, error)) {
+	opening := openingOf[Request]()
 	r.add(c.name, handler{local: handle, remote: func(ctx context.Context, m *request) []byte {
 		var req Request
-		if err := c.layout.decodeRequest(m, &req); err != nil {
+		layout := c.layout.usedBy(m, opening)
+		if err := layout.decodeRequest(m, &req); err != nil {
 			return rejection(kerr.InvalidRequest)
 		}
 		resp, err := handle(ctx, req)
-		return c.layout.encodeResponse(resp, err)
+		return layout.encodeResponse(resp, err)
 	}})
 }
 
@@ -78,7 +80,7 @@ func (c Call[Request, Response]) Ask(ctx context.Context, r *Router, node int32,
 	}
 	ctx, cancel := WithDeadline(ctx)
 	defer cancel()
-	message, err := c.layout.encodeRequest(ctx, c.name, req)
+	message, err := c.layout.encodeRequest(ctx, c.name, req) // later in the standard layout. COMPAT(0.9)
 	if err != nil {
 		return none, fmt.Errorf("encode the call %q: %w", c.name, err)
 	}

@@ -177,7 +177,10 @@ func (r *Restorer) wasBuiltWithout(l *storage.Log, c Cut, missing []metadata.Mis
 		if size, _ := wholeBatches(data); err != nil || size == 0 {
 			return true
 		}
-		for b, rest, err := protocol.NextBatch(data); err == nil && next < c.End; b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(data) {
+			if next >= c.End {
+				break
+			}
 			upTo := b.BaseOffset()
 			if b.Count() == 0 {
 				upTo = b.LastOffset() + 1

@@ -67,15 +67,13 @@ func (s preparedCommits) addTo(commits map[int32][]int64, topic string) {
 }
 
 func (s preparedCommits) replay(batches []byte) error {
-	for len(batches) > 0 {
-		b, rest, err := protocol.NextBatch(batches)
+	for b, err := range protocol.BatchesOrError(batches) {
 		if err == nil && hasRecords(b) {
 			err = s.replayBatch(b)
 		}
 		if err != nil {
 			return fmt.Errorf("a batch is %w: %w", errDamaged, err)
 		}
-		batches = rest
 	}
 	return nil
 }

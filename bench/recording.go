@@ -39,16 +39,18 @@ func (b *bench) recordBatches(s *subject, topic string, r recording) ([]protocol
 	}
 	defer segment.Close()
 	var batches []protocol.Batch
-	rest, err := io.ReadAll(segment)
-	for err == nil && len(rest) > 0 {
-		var batch protocol.Batch
-		if batch, rest, err = protocol.NextBatch(rest); err == nil && batch.Codec() == r.codec {
+	content, err := io.ReadAll(segment)
+	if err != nil {
+		return nil, err
+	}
+	for batch, err := range protocol.BatchesOrError(content) {
+		if err != nil {
+			return nil, err
+		}
+		if batch.Codec() == r.codec {
 			clear(batch[:8]) // a producer sends the base offset 0
 			batches = append(batches, batch)
 		}
-	}
-	if err != nil {
-		return nil, err
 	}
 	if len(batches) == 0 {
 		return nil, fmt.Errorf("%s wrote no %s batch", r.library, codecName(r.codec))

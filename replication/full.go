@@ -57,12 +57,12 @@ func (p *Partition) checkSpaceForUncommitted(log *storage.Log) error {
 }
 
 func onlyMarkers(batches []byte) bool {
-	for b, rest, err := protocol.NextBatch(batches); err == nil && b.IsControl(); b, rest, err = protocol.NextBatch(rest) {
-		if len(rest) == 0 {
-			return true
+	for b, err := range protocol.BatchesOrError(batches) {
+		if err != nil || !b.IsControl() {
+			return false
 		}
 	}
-	return false
+	return len(batches) > 0
 }
 
 // takeStartOnly follows the leader's log start without its records, so that DeleteRecords frees space on a full replica. It returns

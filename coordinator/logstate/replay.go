@@ -66,15 +66,13 @@ func (r *Replay) ReadSegment(segment io.Reader) error {
 
 // ApplyBatches applies the log's next batches, which must be whole.
 func (r *Replay) ApplyBatches(batches []byte) error {
-	for len(batches) > 0 {
-		b, rest, err := protocol.NextBatch(batches)
+	for b, err := range protocol.BatchesOrError(batches) {
 		if err == nil {
 			err = r.applyBatch(b)
 		}
 		if err != nil {
 			return err
 		}
-		batches = rest
 	}
 	return nil
 }

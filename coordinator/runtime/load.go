@@ -88,12 +88,10 @@ func (l *loop[S]) follow() error {
 
 // replayBatches replays the records of whole batches from offset next on.
 func (l *loop[S]) replayBatches(buf []byte) (records int64, err error) {
-	for len(buf) > 0 {
-		b, rest, err := protocol.NextBatch(buf)
+	for b, err := range protocol.BatchesOrError(buf) {
 		if err != nil {
 			return records, fmt.Errorf("load, batch at offset %d: %w", l.next, err)
 		}
-		buf = rest
 		if b.LastOffset() < l.next {
 			continue // the first batch of a read may begin before what was asked for
 		}

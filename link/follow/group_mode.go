@@ -87,10 +87,9 @@ func hashedOverAll(groups [][]string) bool {
 }
 
 // groupsIn lists the groups that commit offsets in whole batches of the offsets topic, except those of metadata.TrialPrefix.
-func groupsIn(batches []byte) (groups []string, err error) {
-	for len(batches) > 0 {
-		var b protocol.Batch
-		if b, batches, err = protocol.NextBatch(batches); err != nil {
+func groupsIn(batches []byte) (groups []string, _ error) {
+	for b, err := range protocol.BatchesOrError(batches) {
+		if err != nil {
 			return nil, err
 		}
 		if b.IsControl() || b.Count() == 0 {

@@ -159,7 +159,10 @@ func (s *search) read(ctx context.Context, from *source.Source, topic string, id
 			return err
 		}
 		began, aborts := at, newAborts(got.Aborted)
-		for b, rest, err := protocol.NextBatch(got.Bytes); err == nil && !s.full(); b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(got.Bytes) {
+			if s.full() {
+				break
+			}
 			if aborted := aborts.cover(b); b.LastOffset() >= at {
 				if p.compacted && p.gapEpoch == nil && (b.BaseOffset() > at || b.Count() == 0) && !storage.EndsGapOfRestore(b) {
 					p.gapEpoch = new(b.LeaderEpoch())

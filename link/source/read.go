@@ -97,16 +97,14 @@ func (s *Source) read(ctx context.Context, id metadata.PartitionID, offset int64
 
 // wholeBatches leaves out the last batch if it is cut off.
 func wholeBatches(records []byte) ([]byte, error) {
-	for rest := records; ; {
-		_, after, err := protocol.NextBatch(rest)
-		switch {
-		case protocol.IsBatchShort(err):
-			return records[:len(records)-len(rest)], nil
-		case err != nil:
+	size := 0
+	for batch, err := range protocol.BatchesOrError(records) {
+		if err != nil && !protocol.IsBatchShort(err) {
 			return nil, err
 		}
-		rest = after
+		size += len(batch)
 	}
+	return records[:size], nil
 }
 
 // Readable returns for each topic the reason why it may not be read, or nil. It fetches far beyond the

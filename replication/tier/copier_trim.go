@@ -156,13 +156,15 @@ func (c *Copier) readAgain(ctx context.Context, folder string, old *object.Foote
 		if end >= to {
 			break
 		}
-		rest, err := object.ReadChunk(ctx, c.o.Store, folder, old.Self().Name, chunk)
+		batches, err := object.ReadChunk(ctx, c.o.Store, folder, old.Self().Name, chunk)
 		if err != nil {
 			return nil, nil, err
 		}
-		for len(rest) > 0 && end < to {
-			var batch protocol.Batch
-			if batch, rest, err = protocol.NextBatch(rest); err == nil && batch.LastOffset() >= from {
+		for batch, err := range protocol.BatchesOrError(batches) {
+			if end >= to {
+				break
+			}
+			if err == nil && batch.LastOffset() >= from {
 				whole, end, err = append(whole, batch...), batch.LastOffset()+1, b.Add(batch)
 			}
 			if err != nil {

@@ -256,13 +256,15 @@ func (s search) eachRecord(c object.Chunk, ts int64, stop func(ts int64) bool) (
 }
 
 func (s search) eachRecordIn(batches []byte, ts int64, stop func(ts int64) bool) (found storage.TimestampOffset, ok bool, err error) {
-	for rest := batches; len(rest) > 0 && !ok && err == nil; {
-		var batch protocol.Batch
-		if batch, rest, err = protocol.NextBatch(rest); err == nil && batch.MaxTimestamp() >= ts && batch.LastOffset() >= s.log.Key.Start {
+	for batch, err := range protocol.BatchesOrError(batches) {
+		if err == nil && batch.MaxTimestamp() >= ts && batch.LastOffset() >= s.log.Key.Start {
 			found, ok, err = s.log.Local.FirstRecord(batch, func(offset, ts int64) bool { return offset >= s.log.Key.Start && stop(ts) })
 		}
+		if ok || err != nil {
+			return found, ok, err
+		}
 	}
-	return found, ok, err
+	return found, false, nil
 }
 
 // releaseServed releases a chunk that no consumer may come for.

@@ -253,7 +253,10 @@ func readBack(p *replication.Partition, end int64, visit func(protocol.Batch), e
 			if len(buf) == 0 {
 				break
 			}
-			for b, rest, err := protocol.NextBatch(buf); err == nil && b.BaseOffset() < end; b, rest, err = protocol.NextBatch(rest) {
+			for b := range protocol.Batches(buf) {
+				if b.BaseOffset() >= end {
+					break
+				}
 				from, read = min(from, b.BaseOffset()), read+len(b)
 				visit(b)
 			}

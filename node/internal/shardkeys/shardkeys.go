@@ -52,9 +52,9 @@ func eachRecordKey(l *storage.Log, from, end int64, note func(key []byte)) (next
 	if err != nil || len(rest) == 0 {
 		return end, err
 	}
-	for next = from; len(rest) > 0; {
-		var b protocol.Batch
-		if b, rest, err = protocol.NextBatch(rest); err != nil {
+	next = from
+	for b, err := range protocol.BatchesOrError(rest) {
+		if err != nil {
 			if next > from {
 				break // the read has cut the last batch off
 			}

@@ -128,7 +128,7 @@ func consume(p *replication.Partition) {
 		data = must(res.Slice.AppendTo(data[:0]))
 		res.Slice.Release()
 		expect("a fetch below the log end has records", len(data) > 0, true)
-		for b, rest, err := protocol.NextBatch(data); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(data) {
 			o.Offset, o.LastFetchedEpoch = b.LastOffset()+1, b.LeaderEpoch()
 		}
 	}

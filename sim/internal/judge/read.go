@@ -32,8 +32,8 @@ const maxUnpacked = 16 << 20
 
 // Read judges batches as a consumer reads them. The last one may be cut short.
 func (l *Log) Read(r *Reading, batches []byte) error {
-	for next := int64(0); len(batches) > 0; {
-		batch, rest, err := protocol.NextBatch(batches)
+	next := int64(0)
+	for batch, err := range protocol.BatchesOrError(batches) {
 		if protocol.IsBatchShort(err) {
 			return nil
 		}
@@ -52,7 +52,6 @@ func (l *Log) Read(r *Reading, batches []byte) error {
 		if err := l.skip(r, next); err != nil {
 			return err
 		}
-		batches = rest
 	}
 	return nil
 }

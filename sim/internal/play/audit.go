@@ -98,13 +98,14 @@ func (c *cluster) auditReplicas(p *partition) error {
 
 // batchesBelow cuts off the part of a segment that may not be committed.
 func batchesBelow(segment []byte, end int64) []byte {
-	for rest := segment; ; {
-		batch, next, err := protocol.NextBatch(rest)
-		if err != nil || batch.BaseOffset() >= end {
-			return segment[:len(segment)-len(rest)]
+	size := 0
+	for batch := range protocol.Batches(segment) {
+		if batch.BaseOffset() >= end {
+			break
 		}
-		rest = next
+		size += len(batch)
 	}
+	return segment[:size]
 }
 
 // auditSearches asks for offsets by time. Markers have timestamps too, so an answer may be better than the best record.

@@ -226,7 +226,7 @@ func (c *cluster) judgeTierKey(id metadata.PartitionID, old *metadata.Tier) {
 	batches, err := s.bucket.objects.Get(context.Background(), name, 0, key.Object.Bytes)
 	s.check("T1: the tier key of "+h.String(), err)
 	stored := judge.Stored{End: key.End}
-	for b, rest, err := protocol.NextBatch(batches); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(batches) {
 		stored.Batches = append(stored.Batches, spanOf(b))
 	}
 	agreed := h.Agreed(stored, key.End)

@@ -188,11 +188,7 @@ func (r *delayedReader) fetch(broker int32, session *fetchSession, wanted map[*p
 // take wants the offsets in order, and no record before its time. Two clocks may differ by all that any clock was off.
 func (r *delayedReader) take(p *partition, records []byte) {
 	a, s := r.app, r.s
-	for {
-		b, rest, err := protocol.NextBatch(records)
-		if records = rest; err != nil {
-			return
-		}
+	for b := range protocol.Batches(records) {
 		if b.BaseOffset() < r.positions[p] {
 			continue // another replica was faster
 		}

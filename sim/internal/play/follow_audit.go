@@ -89,7 +89,7 @@ func (m *machine) storedLog(topic string, index int) storedLog {
 		if l.end = max(l.end, base); i == 0 {
 			l.first = base
 		}
-		for b, rest, err := protocol.NextBatch(m.readFile(name)); err == nil; b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(m.readFile(name)) {
 			l.batches[b.BaseOffset()], l.end = b, b.LastOffset()+1
 		}
 	}

@@ -231,7 +231,7 @@ func (t *sideTopic) poll(reader *client, index int) error {
 		t.read[index] = slices.DeleteFunc(t.read[index], func(r sideRecord) bool { return r.offset >= at.EndOffset || r.epoch > at.Epoch })
 		return kerr.FencedLeaderEpoch
 	}
-	for b, rest, err := protocol.NextBatch(got.RecordBatches); err == nil; b, rest, err = protocol.NextBatch(rest) {
+	for b := range protocol.Batches(got.RecordBatches) {
 		if b.BaseOffset() != int64(len(t.read[index])) {
 			t.s.failf("F1 shadow: %s got offset %d, and stood at %d", reader, b.BaseOffset(), len(t.read[index]))
 		}

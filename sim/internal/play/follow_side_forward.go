@@ -49,7 +49,10 @@ func (m *machine) noteMirrorCommit(r *watchedReplica, mark int64) {
 	// Unlike storedLog, replicaFiles also finds the batches of a segment that is being rolled.
 	h := &history{id: r.id, name: fmt.Sprint(sideName, "-", r.id.Partition), files: map[int32]*replicaFiles{}}
 	for _, name := range h.filesAt(m).segments() {
-		for b, rest, err := protocol.NextBatch(m.readFile(name)); err == nil && b.BaseOffset() < mark; b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(m.readFile(name)) {
+			if b.BaseOffset() >= mark {
+				break
+			}
 			link.side.committed[numberAt{numberOf(b), b.BaseOffset()}] = true
 		}
 	}

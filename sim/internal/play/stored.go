@@ -242,7 +242,10 @@ func (r *replicaFiles) agreedOnDisk(limit int64) int64 {
 // wholeBatches reads the batches themselves, in each file up to the first that is damaged.
 func (r *replicaFiles) wholeBatches() (all []protocol.Batch) {
 	for _, name := range r.segments() {
-		for b, rest, err := protocol.NextBatch(r.m.readFile(name)); err == nil && b.ValidCRC(); b, rest, err = protocol.NextBatch(rest) {
+		for b := range protocol.Batches(r.m.readFile(name)) {
+			if !b.ValidCRC() {
+				break
+			}
 			all = append(all, b)
 		}
 	}

@@ -406,8 +406,7 @@ func (s *Client) FetchBounds(tp string) {
 		for _, a := range p.AbortedTransactions {
 			aborted = append(aborted, fmt.Sprintf("%s from %d", s.producerName(a.ProducerID), a.FirstOffset))
 		}
-		for rest := p.RecordBatches; len(rest) > 0; {
-			b, next, err := protocol.NextBatch(rest)
+		for b, err := range protocol.BatchesOrError(p.RecordBatches) {
 			if err != nil {
 				s.T.Fatal(err)
 			}
@@ -420,7 +419,6 @@ func (s *Client) FetchBounds(tp string) {
 				kind = k.String()
 			}
 			batches = append(batches, fmt.Sprintf("%d:%s %s/%d", b.BaseOffset(), kind, s.producerName(b.ProducerID()), b.ProducerEpoch()))
-			rest = next
 		}
 		s.Note("fetch %s isolation %d: %s high watermark %d last stable %d aborted %v batches %v", tp, isolation, ErrName(p.ErrorCode), p.HighWatermark, p.LastStableOffset, aborted, batches)
 	}

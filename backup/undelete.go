@@ -279,6 +279,9 @@ func planUndeletion(img *metadata.Image, p *Point, old *metadata.Topic, name str
 		}
 	})
 	u.Topic = metadata.NewTopic{Name: name, ID: id, Partitions: -1, ReplicationFactor: -1, Configs: map[string]*string{}}
+	if name == old.Name { // beside a topic with another name, the original may go on and use the same offsets
+		u.Predecessor = old.PredecessorOfUndeleted()
+	}
 	for key, value := range old.Configs {
 		u.Topic.Configs[key] = &value
 	}

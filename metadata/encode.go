@@ -57,6 +57,8 @@ type topicRecord struct {
 	// Older writers drop BeganEmpty and Growth too. Groups then begin in these partitions where auto.offset.reset says.
 	BeganEmpty bool     `json:"beganEmpty,omitempty"`
 	Growth     []Growth `json:"growth,omitempty"`
+	// Older writers drop Predecessor. A link then takes the topic for one that was created again.
+	Predecessor textID `json:"predecessor,omitzero"`
 }
 
 // fromSource says whether the record has what older readers must not ignore.

@@ -68,6 +68,8 @@ type SourceTopic struct {
 	// Replaces is as in SourceHistory, and BeganEmpty as in Topic. They count only for a new shadow.
 	Replaces   bool `json:"Replaces,omitempty"`
 	BeganEmpty bool `json:"BeganEmpty,omitempty"`
+	// Predecessor is as in Topic, and counts only for a new shadow.
+	Predecessor ID `json:"Predecessor,omitzero"`
 	// History replaces Topic.Source of an existing shadow, unless it is nil.
 	History *SourceHistory `json:",omitempty"`
 }
@@ -135,7 +137,7 @@ func createMirror(img *Image, env *Env, used map[PartitionID]bool, s SourceTopic
 		r.fail(err, message)
 		return
 	}
-	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs), BeganEmpty: s.BeganEmpty}
+	t := &Topic{Name: s.Name, ID: s.ID, Link: img.Link().Name, Configs: ShadowConfigs(nil, s.Configs), BeganEmpty: s.BeganEmpty, Predecessor: s.Predecessor}
 	t.Source = SourceHistory{Replaces: s.Replaces}.Seeing(s.Epochs)
 	epochs := s.Epochs
 	if IsInternal(s.Name) {

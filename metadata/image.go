@@ -81,6 +81,10 @@ type Topic struct {
 	BeganEmpty bool
 	// Growth has the additions of partitions, in their order.
 	Growth []Growth
+	// Predecessor is the deleted topic whose offsets an undeleted topic, or its mirror, continues. After several undeletes it is the first
+	// of these topics, because each undelete skips the offsets of all of them. It is zero for other topics, and for one that was
+	// undeleted under another name.
+	Predecessor ID
 }
 
 // NoLeader is the leader of a partition that has none.

@@ -191,7 +191,7 @@ func putTopic(t *Topic, partitions int32, configs map[string]string, expect int6
 	r := topicRecord{
 		V: 1, ID: textID(t.ID), Partitions: partitions, Configs: configs,
 		Link: t.Link, Gone: t.Gone, Shards: t.Shards, Unsigned: t.Unsigned, DefaultFactor: t.DefaultFactor,
-		BeganEmpty: t.BeganEmpty, Growth: t.Growth,
+		BeganEmpty: t.BeganEmpty, Growth: t.Growth, Predecessor: textID(t.Predecessor),
 	}
 	if t.Link != "" {
 		r.Source = t.Source

@@ -19,6 +19,8 @@ type NewTopic struct {
 	built bool
 	// defaultFactor becomes Topic.DefaultFactor.
 	defaultFactor bool
+	// predecessor becomes Topic.Predecessor.
+	predecessor ID
 }
 
 // PartitionAssignment names the replicas of one partition.

@@ -109,7 +109,7 @@ func createTopic(img *Image, env *Env, t NewTopic, d *TopicDecision) {
 		r.fail(kerr.PolicyViolation, problem)
 		return
 	}
-	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs, DefaultFactor: t.defaultFactor, BeganEmpty: !t.built}
+	topic := &Topic{Name: t.Name, ID: t.ID, Configs: configs, DefaultFactor: t.defaultFactor, BeganEmpty: !t.built, Predecessor: t.predecessor}
 	if !t.built && !img.defaultValidation().with(configs).relaxed {
 		topic.StrictSinceMs = strictFromCreation
 	}

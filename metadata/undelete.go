@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,12 @@ type Undeletion struct {
 	Gaps []Gap `json:",omitempty"`
 	// DefaultFactor is that of the deleted topic.
 	DefaultFactor bool `json:",omitempty"`
+	// Predecessor is as in Topic. A controller of release 0.9 drops it. COMPAT(0.9)
+	Predecessor ID `json:"Predecessor,omitzero"`
 }
+
+// PredecessorOfUndeleted returns the Predecessor of a topic that is undeleted from t, or from another topic with the same offsets.
+func (t *Topic) PredecessorOfUndeleted() ID { return cmp.Or(t.Predecessor, t.ID) }
 
 // UndeletedTier is a tier key with its folder, which the JSON of a Tier lacks.
 type UndeletedTier struct {
@@ -32,7 +38,7 @@ type UndeletedTier struct {
 
 // Undelete decides on the creation of such a topic. Only the replicas that were built are in the ISR.
 func Undelete(img *Image, env *Env, u Undeletion) TopicDecision {
-	u.Topic.built, u.Topic.defaultFactor = true, u.DefaultFactor
+	u.Topic.built, u.Topic.defaultFactor, u.Topic.predecessor = true, u.DefaultFactor, u.Predecessor
 	d := CreateTopics(img, env, []NewTopic{u.Topic})[0]
 	if d.Result.Err != nil || d.Plan.Empty() {
 		return d

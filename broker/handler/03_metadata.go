@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -27,6 +28,8 @@ import (
 //     without it are left out (KIP-103).
 //   - As in Kafka, a request that holds any topic id is one by ids only, and
 //     every topic is answered once.
+//   - A link asks with a tagged field for the predecessors of undeleted topics, and gets
+//     their ids in the same field of these topics. Other clients get no field that they do not know.
 func metadataRequest(b *Broker, r *Request) (kmsg.Response, error) {
 	req := r.Body.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
@@ -323,6 +326,9 @@ func (m *metadataBuilder) topic(t *metadata.Topic) {
 	}
 	if m.req.IncludeTopicAuthorizedOperations {
 		o.AuthorizedOperations = topicOperations
+	}
+	if _, asked := tagged.Value(&m.req.UnknownTags, tagged.Predecessor); asked && t.Predecessor != (metadata.ID{}) {
+		o.UnknownTags.Set(tagged.Predecessor, t.Predecessor[:])
 	}
 	m.resp.Topics = append(m.resp.Topics, o)
 }

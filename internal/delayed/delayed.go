@@ -27,8 +27,8 @@ func ReadsWaiting(clientID string) bool { return strings.HasSuffix(clientID, rea
 func ListWaiting(p *kmsg.ListOffsetsRequestTopicPartition) { p.UnknownTags.Set(tagged.DueOffset, nil) }
 
 // ListsWaiting reports whether ListWaiting was called for a partition.
-func ListsWaiting(p *kmsg.ListOffsetsRequestTopicPartition) (found bool) {
-	p.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == tagged.DueOffset })
+func ListsWaiting(p *kmsg.ListOffsetsRequestTopicPartition) bool {
+	_, found := tagged.Value(&p.UnknownTags, tagged.DueOffset)
 	return found
 }
 
@@ -45,12 +45,11 @@ type State struct {
 }
 
 // StateOf reads the response for a partition's latest offset.
-func StateOf(p *kmsg.ListOffsetsResponseTopicPartition) (s State) {
-	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == tagged.DueOffset && len(value) >= 16 {
-			due, ms := int64(binary.BigEndian.Uint64(value)), binary.BigEndian.Uint64(value[8:])
-			s = State{Waiting: max(0, p.Offset-max(due, 0)), Delay: time.Duration(min(ms, math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
-		}
-	})
-	return s
+func StateOf(p *kmsg.ListOffsetsResponseTopicPartition) State {
+	value, _ := tagged.Value(&p.UnknownTags, tagged.DueOffset)
+	if len(value) < 16 {
+		return State{}
+	}
+	due, ms := int64(binary.BigEndian.Uint64(value)), binary.BigEndian.Uint64(value[8:])
+	return State{Waiting: max(0, p.Offset-max(due, 0)), Delay: time.Duration(min(ms, math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
 }

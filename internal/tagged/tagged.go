@@ -4,6 +4,8 @@
 // Nodes of different releases read each other's fields, so a released number must not change.
 package tagged
 
+import "github.com/twmb/franz-go/pkg/kmsg"
+
 // A new field also needs its rows in Fields.
 const (
 	ShareCondition  = 10_000
@@ -15,6 +17,7 @@ const (
 	Relay           = 29_553
 	RecoveryEpoch   = 29_554
 	DueOffset       = 29_555
+	Predecessor     = 29_556
 )
 
 // Field is the use of a tag in one place of a message.
@@ -37,6 +40,8 @@ func Fields() []Field {
 		{"Fetch response", "relay ticket", Relay},
 		{"ListOffsets request partition", "with waiting records", DueOffset},
 		{"ListOffsets response partition", "due offset", DueOffset},
+		{"Metadata request", "with predecessors", Predecessor},
+		{"Metadata response topic", "predecessor", Predecessor},
 		{"Produce request", "handed on", HandedOn},
 		{"AddPartitionsToTxn request", "topics since", TopicsSince},
 		{"WriteTxnMarkers request", "topics since", TopicsSince},
@@ -45,4 +50,14 @@ func Fields() []Field {
 		{"TxnMetadataValue", "earlier receipts", EarlierReceipts},
 		{"TxnMetadataValue", "recovery epoch", RecoveryEpoch},
 	}
+}
+
+// Value returns the content of a field, and whether the message has the field.
+func Value(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
+	tags.Each(func(other uint32, content []byte) {
+		if other == tag {
+			value, found = content, true
+		}
+	})
+	return value, found
 }

@@ -72,7 +72,7 @@ func (d *linkCoordinator) syncTopics(ctx context.Context, link *metadata.Link, i
 
 // wanted is a topic of the source as its shadow is to be. here may be nil.
 func (d *linkCoordinator) wanted(t *source.Topic, here *metadata.Topic, in *inspection, f *Findings) metadata.SourceTopic {
-	want := metadata.SourceTopic{Name: t.Name, ID: t.ID, Replicas: t.Partitions[0].Replicas}
+	want := metadata.SourceTopic{Name: t.Name, ID: t.ID, Replicas: t.Partitions[0].Replicas, Predecessor: t.Predecessor}
 	for _, p := range t.Partitions { // one that is being reassigned lists its old replicas and its new ones
 		want.Epochs, want.Replicas = append(want.Epochs, p.LeaderEpoch), min(want.Replicas, p.Replicas)
 	}

@@ -16,7 +16,7 @@ import (
 // endMirrors ends the mirror topics that the source has deleted, and passes the moved groups' offsets on to the undeleted topics.
 func (d *linkCoordinator) endMirrors(ctx context.Context, link *metadata.Link, view *source.View, f *Findings) {
 	ended := d.endedTopics(ctx, view, f)
-	positions, err := d.movedPositions(ctx, link, d.undeletedTopics(ctx, view, ended))
+	positions, err := d.movedPositions(ctx, link, d.undeletedTopics(view, ended))
 	if err != nil {
 		f.obstacle("", "An undeleted topic is not copied until the offsets of the moved groups can be read: %v", err)
 		return
@@ -31,10 +31,10 @@ func (d *linkCoordinator) endMirrors(ctx context.Context, link *metadata.Link, v
 }
 
 // undeletedTopics returns the ids of the topics that the source has undeleted under the names of ended mirror topics.
-func (d *linkCoordinator) undeletedTopics(ctx context.Context, view *source.View, ended []metadata.SourceTopic) map[string]metadata.ID {
+func (d *linkCoordinator) undeletedTopics(view *source.View, ended []metadata.SourceTopic) map[string]metadata.ID {
 	undeleted := map[string]metadata.ID{}
 	for _, t := range ended {
-		if t.Replaced && isUndeleted(view, d.source.Ends(ctx, partitionsOfTopic(view, t.Name))) {
+		if t.Replaced && d.mirrored[t.Name].isContinuedBy(view.Topics[t.Name]) {
 			undeleted[t.Name] = view.Topics[t.Name].ID
 		}
 	}

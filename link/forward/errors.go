@@ -78,9 +78,7 @@ func sourceError(err error) error {
 		return rejection.Code
 	}
 	invalid := clientError(rejection.Code, rejection.Message)
-	for _, r := range rejection.Records {
-		invalid.Records = append(invalid.Records, storage.RecordError{Index: r.RelativeOffset, Message: *r.ErrorMessage})
-	}
+	invalid.Records = rejection.Records
 	return invalid
 }
 

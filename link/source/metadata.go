@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/metadata"
 )
 
@@ -32,6 +33,9 @@ type describedTopic struct {
 func (c *conn) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*described, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = topics, false
+	if topics == nil { // the response becomes the View
+		req.UnknownTags.Set(tagged.Predecessor, nil)
+	}
 	return c.askMetadata(ctx, req)
 }
 
@@ -56,6 +60,9 @@ func topicOf(said *kmsg.MetadataResponseTopic) describedTopic {
 	t := describedTopic{
 		Topic: &Topic{Name: orEmpty(said.Topic), ID: said.TopicID, Partitions: make([]Partition, len(said.Partitions))},
 		err:   kerr.ErrorForCode(said.ErrorCode), operations: said.AuthorizedOperations,
+	}
+	if id, _ := tagged.Value(&said.UnknownTags, tagged.Predecessor); len(id) == len(t.Predecessor) {
+		t.Predecessor = metadata.ID(id)
 	}
 	seen := make([]bool, len(t.Partitions))
 	for _, p := range said.Partitions { // a partition's error says no more than its leader does

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/storage"
 )
 
 // ErrNotSent is in the error of a Write that the source has certainly not received.
@@ -33,7 +34,7 @@ type Write struct {
 type Rejection struct {
 	Code    *kerr.Error
 	Message string
-	Records []kmsg.ProduceResponseTopicPartitionErrorRecord
+	Records []storage.RecordError
 }
 
 func (r *Rejection) Error() string { return r.Code.Message }
@@ -82,9 +83,14 @@ func readProduceResponse(body []byte, version int16, writes []*Write) (throttle 
 
 func (write *Write) takeOutcome(p kmsg.ProduceResponseTopicPartition) {
 	write.BaseOffset, write.LogAppendTime, write.LogStartOffset, write.Err = p.BaseOffset, p.LogAppendTime, p.LogStartOffset, nil
-	if p.ErrorCode != 0 {
-		write.Err = &Rejection{Code: kerr.TypedErrorForCode(p.ErrorCode), Message: orEmpty(p.ErrorMessage), Records: p.ErrorRecords}
+	if p.ErrorCode == 0 {
+		return
 	}
+	rejection := &Rejection{Code: kerr.TypedErrorForCode(p.ErrorCode), Message: orEmpty(p.ErrorMessage)}
+	for _, r := range p.ErrorRecords {
+		rejection.Records = append(rejection.Records, storage.RecordError{Index: r.RelativeOffset, Message: orEmpty(r.ErrorMessage)})
+	}
+	write.Err = rejection
 }
 
 // Unwritable lists the topics that the client may describe, and on which it lacks WRITE.

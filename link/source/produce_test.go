@@ -39,7 +39,7 @@ func TestReadProduceResponse(t *testing.T) {
 		if w := writes[0]; w.Err != nil || w.BaseOffset != 7 || w.LogAppendTime != 8 || w.LogStartOffset != 2 {
 			t.Errorf("v%d: %+v", version, w)
 		}
-		if r, ok := errors.AsType[*Rejection](writes[1].Err); !ok || r.Message != "no key" || r.Records[0].RelativeOffset != 4 || writes[2].Err == nil {
+		if r, ok := errors.AsType[*Rejection](writes[1].Err); !ok || r.Message != "no key" || r.Records[0].Index != 4 || writes[2].Err == nil {
 			t.Errorf("v%d: %+v and %v", version, r, writes[2].Err)
 		}
 	}

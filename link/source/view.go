@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -26,6 +27,8 @@ type Topic struct {
 	Name       string
 	ID         metadata.ID
 	Partitions []Partition
+	// Predecessor is as in metadata.Topic. Apache Kafka names none, nor does a broker of release 0.9.
+	Predecessor metadata.ID
 }
 
 // Partition is a partition of the source. Leader is -1 while it has none.
@@ -160,6 +163,7 @@ func catchUp(t, before *Topic) (behind bool) {
 	if before == nil || metadata.RestoredSince(before.Partitions[0].LeaderEpoch, t.Partitions[0].LeaderEpoch) {
 		return false
 	}
+	t.Predecessor = cmp.Or(t.Predecessor, before.Predecessor) // a broker of release 0.9 may have responded. COMPAT(0.9)
 	for i, p := range before.Partitions {
 		switch {
 		case i == len(t.Partitions):
@@ -189,7 +193,7 @@ func (s *Source) move(moves []peer.Move) {
 			v = &View{Cluster: old.Cluster, Brokers: old.Brokers, Topics: maps.Clone(old.Topics), ByID: maps.Clone(old.ByID)}
 		}
 		if t == old.ByID[t.ID] {
-			t = &Topic{Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions)}
+			t = &Topic{Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions), Predecessor: t.Predecessor}
 			v.put(t)
 		}
 		t.Partitions[m.Partition] = Partition{Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, Replicas: p.Replicas}

@@ -3,7 +3,6 @@ package oncluster
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -222,19 +221,11 @@ func TestPositionStaysInATopicThatIsUndeleted(t *testing.T) {
 		f.commit(f.source, "billing", "orders", 0)
 		f.mustMove("billing", toGregor)
 		f.billingReads(f.here, "a").Close()
-		post := func(path, body string) {
-			f.source.Eventually(path, func() error {
-				if status, text := f.source.Do(http.MethodPost, path, body, "Content-Type", "application/json"); status != http.StatusOK {
-					return errors.New(text)
-				}
-				return nil
-			})
-		}
-		post("/tier/backup", "{}")
+		f.postToSource("/tier/backup", "{}")
 		old := f.source.Image().Topic("orders").ID
 		_, err := f.admin(f.source).DeleteTopic(f.ctx, "orders")
 		f.must(err)
-		post("/tier/undelete", `{"topic":"orders"}`)
+		f.postToSource("/tier/undelete", `{"topic":"orders"}`)
 		f.here.Await("the new mirror topic", func(img *metadata.Image) bool { return img.Topic("orders") != nil && img.Topic("orders").ID != old })
 		time.Sleep(2 * time.Second) // the consumer refreshes its metadata
 		f.conn = c.Dial(f.here.Addr(""))

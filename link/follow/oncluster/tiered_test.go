@@ -17,7 +17,7 @@ import (
 )
 
 func withOwnBucket(t *testing.T, c *clustertest.Cluster, name string, store remote.Store, lines ...string) *clustertest.Node {
-	url, withdraw := remote.Publish(strings.ToLower(t.Name())+name, store)
+	url, withdraw := remote.Publish(strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-"))+name, store)
 	t.Cleanup(withdraw)
 	return inMemory(t, c, append(lines, "remote.storage.url="+url, "log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000")...)
 }

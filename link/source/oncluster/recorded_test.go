@@ -1,7 +1,9 @@
 package oncluster
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/internal/tagged"
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
@@ -30,7 +33,12 @@ type recording struct {
 	Survey  []string
 }
 
+// requestKey leaves out the tagged field that asks for predecessors, which Kafka skips.
 func requestKey(key, version int16, body []byte) string {
+	onlyThatField := append(binary.AppendUvarint([]byte{1}, tagged.Predecessor), 0)
+	if rest, found := bytes.CutSuffix(body, onlyThatField); found {
+		body = slices.Concat(rest, []byte{0})
+	}
 	return fmt.Sprintf("%d v%d %x", key, version, body)
 }
 

@@ -73,7 +73,7 @@ func TestNothingIsCreatedForOtherUsers(t *testing.T) {
 			return sources
 		},
 		"import": func(t *testing.T, dir, missing, existing string) [2]string {
-			kafka := testutil.Unpack(t, "../migrate/testdata/kafka.tar.gz", filepath.Join(dir, "kafka"), "disk1/kafka", "disk2/kafka")
+			kafka := testutil.Unpack(t, "../../migrate/testdata/kafka.tar.gz", filepath.Join(dir, "kafka"), "disk1/kafka", "disk2/kafka")
 			runWithoutUmask(t, dir, "import", "--to", missing, "--to", existing, "--override", "log.dirs="+strings.Join(kafka, ","), "--override", "node.id=1",
 				"--override", "process.roles=broker,controller", "--override", "controller.quorum.voters=1@localhost:9093", "--override", "authorizer.class.name=")
 			return [2]string(kafka)

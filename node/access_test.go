@@ -30,7 +30,7 @@ func startGuarded(t *testing.T, c *clustertest.Cluster, lines ...string) *guarde
 		"super.users=User:admin", "offsets.topic.num.partitions=1",
 		"transaction.state.log.num.partitions=1", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	}, lines...)...)
-	g := &guarded{Client: newTranscript(t, n), node: n}
+	g := &guarded{Client: clustertest.NewTranscript(t, n), node: n}
 	n.CreateTopic("t", 1, 1)
 	n.CreateTopic("hidden", 1, 1)
 	return g
@@ -368,8 +368,8 @@ func accessRows(g *guarded) []accessRow {
 				(*r).TransactionalID, (*r).TransactionTimeoutMillis, (*r).ProducerID, (*r).ProducerEpoch = text("x"), 1000, -1, -1
 			})
 		}, []step{onTxn(metadata.ACLWrite)}},
-		{"without a transaction", []int16{0, 5}, initProducer, []step{anyCluster(metadata.ACLIdempotentWrite)}},
-		{"without a transaction, with the permission on any topic", []int16{5}, initProducer, []step{{onTopic(metadata.ACLWrite).right, kerr.ClusterAuthorizationFailed.Code}}},
+		{"without a transaction", []int16{0, 5}, initIdempotentProducer, []step{anyCluster(metadata.ACLIdempotentWrite)}},
+		{"without a transaction, with the permission on any topic", []int16{5}, initIdempotentProducer, []step{{onTopic(metadata.ACLWrite).right, kerr.ClusterAuthorizationFailed.Code}}},
 		{"", []int16{2, 4}, leaderEpoch, []step{onTopic(metadata.ACLDescribe)}},
 		{"as a follower", []int16{4}, leaderEpoch, []step{topicSays(anyCluster(metadata.ACLClusterAction))}},
 		{"", []int16{0, 3}, func(int16) kmsg.Request {
@@ -424,7 +424,7 @@ func accessRows(g *guarded) []accessRow {
 			req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/nowhere", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}}}
 			return req
 		}, []step{anyCluster(metadata.ACLAlter)}},
-		{"", []int16{3, 4}, plain(kmsg.DescribeLogDirs), []step{anyCluster(metadata.ACLDescribe)}},
+		{"", []int16{3, 4}, emptyRequest(kmsg.DescribeLogDirs), []step{anyCluster(metadata.ACLDescribe)}},
 		{"", []int16{0, 3}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrCreatePartitionsRequest()
 			req.ValidateOnly, req.Topics = true, []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}
@@ -438,29 +438,29 @@ func accessRows(g *guarded) []accessRow {
 			req.TimeoutMillis, req.Topics = 1000, []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 			return req
 		}, []step{anyCluster(metadata.ACLAlter)}},
-		{"", []int16{0, 1}, plain(kmsg.AlterPartitionAssignments), []step{anyCluster(metadata.ACLAlter)}},
-		{"", []int16{0}, plain(kmsg.ListPartitionReassignments), []step{anyCluster(metadata.ACLDescribe)}},
+		{"", []int16{0, 1}, emptyRequest(kmsg.AlterPartitionAssignments), []step{anyCluster(metadata.ACLAlter)}},
+		{"", []int16{0}, emptyRequest(kmsg.ListPartitionReassignments), []step{anyCluster(metadata.ACLDescribe)}},
 		{"", []int16{0}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrOffsetDeleteRequest()
 			req.Group = "g"
 			req.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}
 			return req
 		}, []step{onGroup(metadata.ACLDelete), onTopic(metadata.ACLRead)}},
-		{"", []int16{0, 1}, plain(kmsg.DescribeClientQuotas), []step{anyCluster(metadata.ACLDescribeConfigs)}},
+		{"", []int16{0, 1}, emptyRequest(kmsg.DescribeClientQuotas), []step{anyCluster(metadata.ACLDescribeConfigs)}},
 		{"", []int16{0, 1}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrAlterClientQuotasRequest()
 			req.ValidateOnly = true
 			req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: text("u")}}}}
 			return req
 		}, []step{anyCluster(metadata.ACLAlterConfigs)}},
-		{"", []int16{0}, plain(kmsg.DescribeUserSCRAMCredentials), []step{anyCluster(metadata.ACLDescribe)}},
+		{"", []int16{0}, emptyRequest(kmsg.DescribeUserSCRAMCredentials), []step{anyCluster(metadata.ACLDescribe)}},
 		{"", []int16{0}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 			req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "u", Mechanism: 1}}
 			return req
 		}, []step{anyCluster(metadata.ACLAlter)}},
-		{"", []int16{0, 2}, plain(kmsg.DescribeQuorum), []step{anyCluster(metadata.ACLDescribe)}},
-		{"", []int16{0, 2}, plain(kmsg.UpdateFeatures), []step{anyCluster(metadata.ACLAlter)}},
+		{"", []int16{0, 2}, emptyRequest(kmsg.DescribeQuorum), []step{anyCluster(metadata.ACLDescribe)}},
+		{"", []int16{0, 2}, emptyRequest(kmsg.UpdateFeatures), []step{anyCluster(metadata.ACLAlter)}},
 		{"", []int16{0}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeProducersRequest()
 			req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
@@ -484,7 +484,7 @@ func accessRows(g *guarded) []accessRow {
 		{"", []int16{0, 1}, func(int16) kmsg.Request {
 			return fill(kmsg.NewPtrConsumerGroupDescribeRequest(), func(r **kmsg.ConsumerGroupDescribeRequest) { (*r).Groups = []string{"c"} })
 		}, []step{onConsumerGroup(metadata.ACLDescribe), onTopic(metadata.ACLDescribe)}},
-		{"", []int16{0, 1}, plain(kmsg.ListConfigResources), []step{anyCluster(metadata.ACLDescribeConfigs)}},
+		{"", []int16{0, 1}, emptyRequest(kmsg.ListConfigResources), []step{anyCluster(metadata.ACLDescribeConfigs)}},
 		{"", []int16{0}, func(int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 			req.ResponsePartitionLimit, req.Topics = 10, []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "t"}}
@@ -497,7 +497,7 @@ func accessRows(g *guarded) []accessRow {
 	}
 }
 
-func plain(key kmsg.Key) func(int16) kmsg.Request {
+func emptyRequest(key kmsg.Key) func(int16) kmsg.Request {
 	return func(int16) kmsg.Request { return key.Request() }
 }
 
@@ -513,7 +513,7 @@ func findCoordinator(kind int8, key string) func(int16) kmsg.Request {
 	}
 }
 
-func initProducer(int16) kmsg.Request {
+func initIdempotentProducer(int16) kmsg.Request {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID, req.ProducerEpoch = -1, -1
 	return req

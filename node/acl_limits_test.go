@@ -138,7 +138,7 @@ func TestSecuredBrokerNeedsTheControllersProtocol(t *testing.T) {
 		return node.Check(t.Context(), node.Options{Config: clustertest.Values(t, append(more,
 			"node.id=2", "process.roles=broker", "controller.quorum.voters=1@127.0.0.1:9093", "log.dirs="+t.TempDir(),
 			"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
-			"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainEntry)...)})
+			"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+clustertest.PlainEntry)...)})
 	}
 	if err := check(); !strings.Contains(fmt.Sprint(err), lineToAdd) {
 		t.Errorf("without the line: %v", err)

@@ -42,7 +42,7 @@ func reachesStore(t *testing.T, a *testutil.Authority, n *clustertest.Node, keyS
 	shown := a.Client("")
 	shown.Certificates = []tls.Certificate{pair}
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: shown, DisableKeepAlives: true}}
-	resp, err := client.Get("https://" + n.Parts().QuorumAddress + "/members")
+	resp, err := client.Get("https://" + n.QuorumAddress() + "/members")
 	if err == nil {
 		resp.Body.Close()
 	}
@@ -55,7 +55,7 @@ func TestCertificateReplacesNoPassword(t *testing.T) {
 	t.Parallel()
 	a, dir, name := testutil.NewAuthority(t), t.TempDir(), pkix.Name{CommonName: "node"}
 	own, joined := a.Store(dir, "own.pem", name, "127.0.0.1"), a.Store(dir, "joined.pem", name, "127.0.0.1")
-	c := newEtcdCluster(t, 2, between(t, a, "SASL_SSL")...)
+	c := newEtcdCluster(t, 2, clustertest.SecureBetweenNodes(t, a, "SASL_SSL")...)
 	c.Settings = append(c.Settings, "controller.quorum.voters=", fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", c.ports[1]), "ssl.keystore.location="+own)
 	c.start(bothRoles, 1)
 	c.Settings = append(c.Settings, "ssl.keystore.location="+joined)
@@ -73,7 +73,7 @@ func TestCertificateReplacesNoPassword(t *testing.T) {
 				t.Fatal(err)
 			}
 			client := http.Client{Transport: &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true}}
-			resp, err := client.Get("http://" + c.Node(1).Parts().QuorumAddress + "/members")
+			resp, err := client.Get("http://" + c.Node(1).QuorumAddress() + "/members")
 			if err == nil {
 				resp.Body.Close()
 			}
@@ -89,7 +89,7 @@ func TestCertificateReplacesNoPassword(t *testing.T) {
 func TestControllersWithOwnSCRAMUsersMeet(t *testing.T) {
 	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
-	c := newEtcdCluster(t, 2, append(between(t, testutil.NewAuthority(t), "SASL_SSL"), "super.users=User:node1;User:node2",
+	c := newEtcdCluster(t, 2, append(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_SSL"), "super.users=User:node1;User:node2",
 		"listener.name.controller.sasl.enabled.mechanisms=SCRAM-SHA-256", "sasl.mechanism.controller.protocol=SCRAM-SHA-256")...)
 	var first []auth.ScramUser
 	for id := range c.ports {
@@ -120,7 +120,7 @@ func TestControllersWithOwnSCRAMUsersMeet(t *testing.T) {
 func TestWhoHasTheRightWaitsForNoOtherController(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	c := newEtcdCluster(t, 1, append(between(t, a, "SSL"), "super.users=User:CN=node;User:CN=broker")...)
+	c := newEtcdCluster(t, 1, append(clustertest.SecureBetweenNodes(t, a, "SSL"), "super.users=User:CN=node;User:CN=broker")...)
 	c.start(bothRoles, 1)
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -159,7 +159,7 @@ func TestWhoHasTheRightWaitsForNoOtherController(t *testing.T) {
 func TestDynamicTLSSettingsHoldFromTheStart(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	c := newEtcdCluster(t, 1, append(between(t, a, "SSL"), "ssl.client.auth=requested")...)
+	c := newEtcdCluster(t, 1, append(clustertest.SecureBetweenNodes(t, a, "SSL"), "ssl.client.auth=requested")...)
 	c.start(bothRoles, 1)
 	if r := c.Node(1).Controller.AlterConfigs(t.Context(), []metadata.ConfigAlteration{{
 		Resource: metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"},
@@ -180,10 +180,10 @@ func TestDynamicTLSSettingsHoldFromTheStart(t *testing.T) {
 func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	c := newEtcdCluster(t, 1, append(between(t, a, "SSL"), "ssl.client.auth=requested")...)
+	c := newEtcdCluster(t, 1, append(clustertest.SecureBetweenNodes(t, a, "SSL"), "ssl.client.auth=requested")...)
 	c.start(bothRoles, 1)
 	store := a.Store(t.TempDir(), "last-year.pem", pkix.Name{CommonName: "node"}, "127.0.0.1")
-	answers, err := adminOn(c.Node(1), "", asNode(a, "SSL")...).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+	answers, err := clustertest.AdminOn(c.Node(1), "", asNode(a, "SSL")...).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
 		{Name: "listener.name.plaintext.ssl.client.auth", Value: new("required")}, {Name: "listener.name.plaintext.ssl.keystore.location", Value: &store},
 	}, 1)
 	if err != nil || answers[0].Err != nil {
@@ -194,7 +194,7 @@ func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start(bothRoles, 1)
-	if _, err := adminOn(c.Node(1), "", asNode(a, "SSL")...).BrokerMetadata(t.Context()); err != nil {
+	if _, err := clustertest.AdminOn(c.Node(1), "", asNode(a, "SSL")...).BrokerMetadata(t.Context()); err != nil {
 		t.Error(err)
 	}
 	client := c.Node(1).Client(kgo.DialTLSConfig(a.Client("")))
@@ -207,16 +207,16 @@ func TestUnusableDynamicKeyStoreOpensNoListener(t *testing.T) {
 // An operator who removes a user must not be told that it is done while the password still works.
 func TestChangeOfSASLSettingsIsRefused(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-		c := adminOn(securedNode(t, cluster, testutil.NewAuthority(t)), "INT")
+		c := clustertest.AdminOn(clustertest.StartSecured(t, cluster, testutil.NewAuthority(t)), "INT")
 		const users = "listener.name.sasl.plain.sasl.jaas.config"
 		for _, change := range []struct {
 			key, value string
 			taken      bool
 		}{
-			{users, strings.ReplaceAll(plainEntry, "admin-secret", "renewed"), false},
+			{users, strings.ReplaceAll(clustertest.PlainEntry, "admin-secret", "renewed"), false},
 			{"listener.name.both.sasl.enabled.mechanisms", "SCRAM-SHA-512", false},
 			{"sasl.enabled.mechanisms", "SCRAM-SHA-512", false},
-			{users, plainEntry, true},
+			{users, clustertest.PlainEntry, true},
 		} {
 			answers, err := c.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: change.key, Value: &change.value}}, 1)
 			if err != nil {
@@ -238,7 +238,7 @@ func openStoreConnection(t *testing.T, a *testutil.Authority, n *clustertest.Nod
 	}
 	shown := a.Client("")
 	shown.Certificates = []tls.Certificate{pair}
-	conn, err := tls.Dial("tcp", n.Parts().QuorumAddress, shown)
+	conn, err := tls.Dial("tcp", n.QuorumAddress(), shown)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,7 +320,7 @@ func TestLogTellsWhileTheControllersNameAdmits(t *testing.T) {
 	t.Parallel()
 	c := newEtcdCluster(t, 1, withoutRights(t, testutil.NewAuthority(t))...)
 	told := make(chan string, 100)
-	log := zerolog.New(lines(func(line string) {
+	log := zerolog.New(testutil.LogLines(func(line string) {
 		if strings.Contains(line, "distinguished name") && strings.Contains(line, `"principal":"User:CN=node"`) {
 			told <- line
 		}
@@ -355,7 +355,7 @@ func TestLogTellsWhileTheControllersNameAdmits(t *testing.T) {
 // Java's clients log in again on the same connection, and give up if that is refused.
 func TestClientOfAControllerLogsInAgain(t *testing.T) {
 	t.Parallel()
-	c := newEtcdCluster(t, 1, slices.Concat(between(t, testutil.NewAuthority(t), "SASL_PLAINTEXT"), []string{"connections.max.reauth.ms=60000"})...)
+	c := newEtcdCluster(t, 1, slices.Concat(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_PLAINTEXT"), []string{"connections.max.reauth.ms=60000"})...)
 	c.start("controller", 1)
 	for name, steps := range map[string][][2]string{
 		"as before":    {{"sa ~alice~alice-secret", "0 for 60000"}, {"versions", "0"}, {"envelope", "denied"}},
@@ -364,7 +364,7 @@ func TestClientOfAControllerLogsInAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := &wire{t, c.Node(1).Dial(c.Node(1).Parts().QuorumAddress)}
+			w := &wire{t, c.Node(1).Dial(c.Node(1).QuorumAddress())}
 			// A session refuses a new login within a second of the last, as in Kafka.
 			first := [][2]string{{"hs PLAIN", "0"}, {"sa ~alice~alice-secret", "0 for 60000"}, {"sleep 1s", ""}, {"hs PLAIN", "0"}}
 			for _, step := range append(first, steps...) {
@@ -449,7 +449,7 @@ func TestClientIDMakesNoNode(t *testing.T) {
 			expect("during the change", "OLD", true)
 			c.Stop(3)
 			start("broker", 3, "NEW")
-			c.Node(2).Await("the restart", func(img *metadata.Image) bool { return img.Broker(3).Incarnation == c.Node(3).Parts().Incarnation })
+			c.Node(2).Await("the restart", func(img *metadata.Image) bool { return img.Broker(3).Incarnation == c.Node(3).Incarnation })
 			expect("after the change", "OLD", false)
 
 			c.Stop(2)
@@ -472,7 +472,7 @@ func TestBrokersWithOwnUsersChangeTheirListener(t *testing.T) {
 		c.Settings = []string{
 			"inter.broker.listener.name=" + listener, "listener.security.protocol.map=OLD:PLAINTEXT,NEW:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 			"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
-			"listener.name.new.plain.sasl.jaas.config=" + strings.Replace(plainEntry, `"admin" password="admin-`, `"`+user+`" password="`+user+"-", 1),
+			"listener.name.new.plain.sasl.jaas.config=" + strings.Replace(clustertest.PlainEntry, `"admin" password="admin-`, `"`+user+`" password="`+user+"-", 1),
 		}
 		if roles == "broker" {
 			c.Settings = append(c.Settings, "listeners=OLD://127.0.0.1:0,NEW://127.0.0.1:0")
@@ -493,7 +493,7 @@ func TestBrokersWithOwnUsersChangeTheirListener(t *testing.T) {
 
 // withoutRights is a cluster whose controllers' listener is SSL, and whose certificates have no rights.
 func withoutRights(t *testing.T, a *testutil.Authority) []string {
-	return append(between(t, a, "SSL"), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "super.users=User:ANONYMOUS;User:CN=broker")
+	return append(clustertest.SecureBetweenNodes(t, a, "SSL"), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "super.users=User:ANONYMOUS;User:CN=broker")
 }
 
 func TestOwnNameCountsOnlyWhereBrokersGoByIt(t *testing.T) {

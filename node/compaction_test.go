@@ -123,7 +123,7 @@ func (o *operator) until(what, topic string, is func([]string) bool) {
 
 func (o *operator) metric(name string) float64 {
 	o.t.Helper()
-	v, err := strconv.ParseFloat(scrape(o.t, o.n)[name], 64)
+	v, err := strconv.ParseFloat(clustertest.Scrape(o.t, o.n)[name], 64)
 	if err != nil {
 		o.t.Fatalf("%s: %v", name, err)
 	}
@@ -276,7 +276,7 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 		n.Stop()
 
 		loads := make(chan string, 1)
-		log := zerolog.New(lines(func(line string) {
+		log := zerolog.New(testutil.LogLines(func(line string) {
 			if strings.Contains(line, "group coordinator loaded") {
 				select {
 				case loads <- line:
@@ -312,12 +312,4 @@ func TestMillionCommitsLeaveASmallLog(t *testing.T) {
 			}
 		}
 	})
-}
-
-// lines is a writer of a log's lines.
-type lines func(line string)
-
-func (l lines) Write(b []byte) (int, error) {
-	l(string(b))
-	return len(b), nil
 }

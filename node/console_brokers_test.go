@@ -38,7 +38,7 @@ func TestConsoleChangesBrokers(t *testing.T) {
 
 func TestConsolePauseNeedsTheLoginOfTheCommand(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := startWithLogin(t, c, "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0")
+		n := clustertest.StartWithLogin(t, c, "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0")
 		for user, want := range map[string]int{"": http.StatusUnauthorized, "alice": http.StatusSeeOther} {
 			if status := sendAs(t, c, user, http.MethodPost, n.ConsoleURL()+"balancer/pause", ""); status != want {
 				t.Errorf("user %q: %d", user, status)
@@ -58,7 +58,7 @@ func TestLiveNamesOnlyWhatTheViewerMayDescribe(t *testing.T) {
 			{Topic: "shop", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.InvalidRecord.Code, ErrorMessage: new("no key")}}},
 		}})
 		withoutResources := failures.Failure{About: []string{"layoffs"}}
-		u.node.Parts().Failures.Add(time.Now(), append(find.Found, withoutResources))
+		u.node.Failures.Add(time.Now(), append(find.Found, withoutResources))
 		if page := u.sees("/ui/live", "MESSAGE_TOO_LARGE", "shop-0", "no key"); strings.Contains(page, "layoffs") {
 			t.Error("the page names a topic that the user may not describe")
 		}

@@ -113,7 +113,7 @@ func TestConsoleWritesBySchema(t *testing.T) {
 		u.needs(topicRight(metadata.ACLRead, "_schemas"), write, `value={"sum":1}`, `{"sum":1.00}`)
 
 		const ruled = `{"schema":"\"long\"","ruleSet":{"domainRules":[{"name":"hide","kind":"TRANSFORM","mode":"WRITEREAD","type":"ENCRYPT"}]}}`
-		if status, answer := u.node.Parts().Registry.Ask(t.Context(), onThisMachine, http.MethodPost, "/subjects/ruled/versions", []byte(ruled)); status != http.StatusOK {
+		if status, answer := u.node.Registry.Ask(t.Context(), onThisMachine, http.MethodPost, "/subjects/ruled/versions", []byte(ruled)); status != http.StatusOK {
 			t.Fatalf("%d %s", status, answer)
 		}
 		u.sends(write, "value=1&value-subject=ruled", "has rules", `name="norules"`)
@@ -167,11 +167,11 @@ func TestConsoleChangesAccess(t *testing.T) {
 			t.Error("the page has the password")
 		}
 		page = u.needs(alter, "/ui/access/user", user+"s3cret", "SCRAM-SHA-512")
-		if _, err := u.node.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), "alice", "s3cret"); err != nil {
+		if _, err := u.node.Gate.Login(t.Context(), netip.IPv6Loopback(), "alice", "s3cret"); err != nil {
 			t.Errorf("the new user: %v", err)
 		}
 		u.needs(alter, u.address(page, "/ui/access/user/delete"), "", "was removed")
-		if _, err := u.node.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), "alice", "s3cret"); err == nil {
+		if _, err := u.node.Gate.Login(t.Context(), netip.IPv6Loopback(), "alice", "s3cret"); err == nil {
 			t.Error("the removed user can log in")
 		}
 
@@ -201,7 +201,7 @@ func TestConsoleSetsThePasswordOfTheUserThatIsMeant(t *testing.T) {
 		}
 		u.sends("/ui/access/user", "user=alice+&change=1&password=new&again=new")
 		for user, password := range map[string]string{"alice": "hers", "alice ": "new"} {
-			if _, err := u.node.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), user, password); err != nil {
+			if _, err := u.node.Gate.Login(t.Context(), netip.IPv6Loopback(), user, password); err != nil {
 				t.Errorf("%q: %v", user, err)
 			}
 		}
@@ -263,7 +263,7 @@ func TestReadOnlyConsoleOffersNoChange(t *testing.T) {
 		u := startConsoleUser(t, c, "console.read.only=true")
 		u.grant(topicRight(metadata.ACLAll, "*"), clusterRight(metadata.ACLAll), right{metadata.ACLAll, metadata.ACLTransactionalID, "*"})
 		u.openTransaction()
-		u.node.Parts().Registry.Ask(t.Context(), onThisMachine, http.MethodPost, "/subjects/t-value/versions", []byte(`{"schema":"\"int\""}`))
+		u.node.Registry.Ask(t.Context(), onThisMachine, http.MethodPost, "/subjects/t-value/versions", []byte(`{"schema":"\"int\""}`))
 		offers := regexp.MustCompile(`method="post"|/ui/new-|/ui/access/|/write`)
 		for path, text := range map[string]string{
 			"/ui/schemas": "t-value", "/ui/schema?subject=t-value&since=1": `"int"`, "/ui/access": "User:ANONYMOUS", "/ui/transactions": "Ongoing",

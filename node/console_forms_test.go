@@ -155,7 +155,7 @@ func TestLoginLinksAndSessionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // clustertest.Run would end the test after 20 minutes
 		c := clustertest.New(t, clustertest.Options{})
 		t.Cleanup(c.StopAll)
-		b := newConsoleBrowser(t, c, startWithLogin(t, c, "console.login.link=on"))
+		b := newConsoleBrowser(t, c, clustertest.StartWithLogin(t, c, "console.login.link=on"))
 		newLink := func() string {
 			b.post("/ui/login/link", "", "The log has a link")
 			lines := c.Logged(`/ui/login\?link=`)

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/console/curves"
@@ -22,8 +22,8 @@ import (
 func TestLagInSeconds(t *testing.T) {
 	options := clustertest.Options{Nodes: 3, Voters: 3, Settings: []string{"http.address=127.0.0.1:0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1"}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
-		o := newOperator(t, c.Node(1), kgo.MaxVersions(kversion.V3_9_0()))
-		o.n.CreateTopic("t", 3, 1)
+		admin := kadm.NewClient(c.Client())
+		c.CreateTopic("t", 3, 1)
 		hour := time.Hour.Milliseconds()
 		for p := range int32(3) {
 			write, _ := writeAndRead("t", p, "")
@@ -31,17 +31,19 @@ func TestLagInSeconds(t *testing.T) {
 				[]protocol.Record{{}, {OffsetDelta: 1, TimestampDelta: 2 * hour}})
 			clustertest.Soon(t, "the write", func() bool {
 				leader, _ := c.Node(1).Image().Topic("t").LeaderOf(p)
-				resp, err := c.Node(1).ConsoleCluster().Ask(t.Context(), onThisMachine, leader, write)
+				resp, err := c.Node(1).ConsoleCluster().Ask(t.Context(), localViewer, leader, write)
 				return err == nil && resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 			})
 			for offset, group := range []string{"g5", "g3", "g0"} { // named by their hours
-				o.commitAt(group, "t", p, int64(offset))
+				if err := admin.CommitAllOffsets(t.Context(), group, kadm.Offsets{"t": {p: {Topic: "t", Partition: p, At: int64(offset), LeaderEpoch: -1}}}); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
 		clustertest.Soon(t, "nine series", func() bool {
 			found := 0
 			for _, n := range c.Nodes() {
-				for name, seconds := range scrapePage(t, n, "/metrics/kafka") {
+				for name, seconds := range clustertest.Samples(t, n, "/metrics/kafka") {
 					if strings.HasPrefix(name, fmt.Sprintf(`gregor_group_lag_seconds{consumergroup="g%d"`, int(seconds/3600))) {
 						found++
 					}
@@ -72,9 +74,9 @@ func TestLagInSeconds(t *testing.T) {
 // TestMarkerIsNoLag: a consumer of transactions commits the offset of the last marker, and stays there.
 func TestMarkerIsNoLag(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		d := startTested(t, c)
-		d.node.CreateTopic("t", 1, 1)
-		cl := d.node.Client(kgo.TransactionalID("pay"))
+		n := c.Standalone()
+		n.CreateTopic("t", 1, 1)
+		cl := n.Client(kgo.TransactionalID("pay"))
 		defer cl.Close()
 		marker := lag.Position{Topic: "t", Offset: 1}
 		for round, want := range []time.Duration{0, time.Hour} {
@@ -84,7 +86,7 @@ func TestMarkerIsNoLag(t *testing.T) {
 			}
 			var unread lag.Unread
 			clustertest.Soon(t, "the marker", func() bool {
-				unread = d.node.LagMeter().Measure(t.Context(), []lag.Position{marker, {Topic: "gone"}, {Topic: "t", Partition: -1}})[marker]
+				unread = n.LagMeter().Measure(t.Context(), []lag.Position{marker, {Topic: "gone"}, {Topic: "t", Partition: -1}})[marker]
 				return unread.End == int64(2*round+2)
 			})
 			if age, ok := unread.Age(now); !ok || age != want {

@@ -7,25 +7,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
-	"github.com/gregor-broker/gregor/tests/kit/transcript"
-)
-
-// startWithLogin has a listener that knows alice, and no authorizer.
-func startWithLogin(t *testing.T, c *clustertest.Cluster, lines ...string) *clustertest.Node {
-	return c.Standalone(append([]string{
-		"http.address=127.0.0.1:0", "listeners=CLIENTS://127.0.0.1:0", "inter.broker.listener.name=CLIENTS",
-		"listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,MORE:SASL_PLAINTEXT,LOCAL:PLAINTEXT", "sasl.mechanism.inter.broker.protocol=PLAIN",
-		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256", "listener.name.clients" + aliceLogin, "listener.name.more" + aliceLogin,
-		"listener.name.clients" + scramModule, "listener.name.more" + scramModule,
-	}, lines...)...)
-}
-
-const (
-	scramModule = ".scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;"
-	aliceLogin  = `.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="pw" user_alice="pw";`
 )
 
 // sendAs sends a form or JSON, as a user if one is named.
@@ -55,7 +38,7 @@ func TestChangesOfAccessNeedALogin(t *testing.T) {
 		"the brokers' listener": "listeners=CLIENTS://127.0.0.1:0,LOCAL://127.0.0.1:0",
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			n := startWithLogin(t, c, line)
+			n := clustertest.StartWithLogin(t, c, line)
 			access := n.ConsoleURL() + "access/"
 			const form = "user=bob&mechanism=SCRAM-SHA-256&password=pw&again=pw&key=producer_byte_rate&value=1"
 			for _, path := range []string{"acl", "acl/delete", "quota", "user/delete", "user"} {
@@ -63,7 +46,7 @@ func TestChangesOfAccessNeedALogin(t *testing.T) {
 					t.Errorf("%s without a login: %d", path, status)
 				}
 			}
-			if _, err := n.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), "bob", "pw"); err == nil {
+			if _, err := n.Gate.Login(t.Context(), netip.IPv6Loopback(), "bob", "pw"); err == nil {
 				t.Error("a user was made without a login")
 			}
 			if status := sendAs(t, c, "", http.MethodGet, access+"user", ""); status != http.StatusSeeOther {
@@ -81,7 +64,7 @@ func TestChangesOfAccessNeedALogin(t *testing.T) {
 
 func TestDeletingKeysNeedsALogin(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-		keks := startWithLogin(t, cluster, withRegistry, node.AnonymousChanges+"=true").SchemaRegistryURL() + "/dek-registry/v1/keks"
+		keks := clustertest.StartWithLogin(t, cluster, withRegistry, "schema.registry.allow.anonymous.changes=true").SchemaRegistryURL() + "/dek-registry/v1/keks"
 		for _, c := range []struct {
 			user, method, path, body string
 			want                     int
@@ -123,24 +106,6 @@ func TestLiveTransactionDoesNotHang(t *testing.T) {
 	}
 }
 
-func TestEveryBrokerFindsATransaction(t *testing.T) {
-	clustertest.Run(t, clustertest.Options{Nodes: 3, Voters: 3, Settings: []string{"transaction.state.log.num.partitions=3"}}, func(t *testing.T, c *clustertest.Cluster) {
-		c.CreateTopic("t", 1, 3)
-		producer, _, err := consoleUser{&guarded{Client: &transcript.Client{T: t}, node: c.Node(1)}}.openTransaction().ProducerID(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range c.Nodes() {
-			for topic, want := range map[string]bool{"t": true, "other": false} {
-				clustertest.Soon(t, "the answer about "+topic, func() bool {
-					found, err := n.ConsoleCluster().InTransaction(t.Context(), producer, topic, 0)
-					return err == nil && found == want
-				})
-			}
-		}
-	})
-}
-
 // Another registry may own the topic, and would give the same ids to other schemas.
 func TestConsoleLeavesSchemasAloneWhereTheRegistryIsOff(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
@@ -160,8 +125,8 @@ func TestSchemasOfRecordsEndWithAReset(t *testing.T) {
 		n := c.Standalone("testing.enable=true", withRegistry)
 		for _, text := range []string{`"int"`, `"string"`} {
 			wantRegistry(t, n, "POST", "/subjects/s/versions", schemaBody{Schema: text}, http.StatusOK)
-			clustertest.Soon(t, "the schema", func() bool { return n.Parts().Registry.Schema(t.Context(), decode.ID{Number: 1}) != nil })
-			if got := n.Parts().Registry.Schema(t.Context(), decode.ID{Number: 1}).Canonical(); got != text {
+			clustertest.Soon(t, "the schema", func() bool { return n.Registry.Schema(t.Context(), decode.ID{Number: 1}) != nil })
+			if got := n.Registry.Schema(t.Context(), decode.ID{Number: 1}).Canonical(); got != text {
 				t.Errorf("records of %s are read as %s", text, got)
 			}
 			if err := n.Reset(t.Context()); err != nil {

@@ -65,13 +65,13 @@ func (w *watcher) store(r right, permission metadata.ACLPermission) {
 func (w *watcher) setPassword(password string) {
 	w.t.Helper()
 	n := w.Node(1)
-	before := n.Parts().Gate.Stamp("alice")
+	before := n.Gate.Stamp("alice")
 	form := "user=alice&password=" + password + "&again=" + password
 	if len(n.Image().Scram().IDs()) > 0 {
 		form += "&change=1"
 	}
 	n.Do(http.MethodPost, "/ui/access/user", form, "Content-Type", "application/x-www-form-urlencoded")
-	w.Node(1).Await("the password", func(*metadata.Image) bool { return n.Parts().Gate.Stamp("alice") != before })
+	w.Node(1).Await("the password", func(*metadata.Image) bool { return n.Gate.Stamp("alice") != before })
 }
 
 // write puts a value into each partition.

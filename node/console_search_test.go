@@ -190,7 +190,7 @@ func TestLiveListFollowsABrokerThroughRestarts(t *testing.T) {
 			c.Start(3)
 			c.Produce("t", name+"-record")
 			w.until(1, name+"-record")
-			newTranscript(t, c.Node(3)).Ask(&kmsg.DeleteTopicsRequest{TopicNames: []string{name + "-missing"}}, 5)
+			clustertest.NewTranscript(t, c.Node(3)).Ask(&kmsg.DeleteTopicsRequest{TopicNames: []string{name + "-missing"}}, 5)
 			w.until(1, name+"-missing")
 			c.Stop(3)
 		}

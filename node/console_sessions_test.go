@@ -77,7 +77,7 @@ func TestConsoleChangesAllMechanismsOfAUser(t *testing.T) {
 		}
 		remove := u.address(page, "/ui/access/user/delete")
 		u.sends(remove, "", "was removed")
-		if _, err := u.node.Parts().Gate.Login(t.Context(), netip.IPv6Loopback(), "bob", "second"); err == nil || len(u.node.Image().Scram().IDs()) > 0 {
+		if _, err := u.node.Gate.Login(t.Context(), netip.IPv6Loopback(), "bob", "second"); err == nil || len(u.node.Image().Scram().IDs()) > 0 {
 			t.Error("the removed user has a credential")
 		}
 		u.sends(remove, "", "Nothing was changed", "no SCRAM user bob")
@@ -123,7 +123,7 @@ func TestPasswordChangeOnAnotherNodeEndsAllSessionsOfTheUser(t *testing.T) {
 func TestNewUserIsNoPlainUser(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Standalone("listeners=SASL_PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
-			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainEntry)
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+clustertest.PlainEntry)
 		b := newConsoleBrowser(t, c, n)
 		b.post("/ui/login", "user=admin&password=admin-secret", "Log out")
 		b.post("/ui/access/user", "user=alice&password=other&again=other", "The user alice exists")

@@ -3,7 +3,6 @@ package node_test
 import (
 	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,96 +14,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
 var onThisMachine = console.Viewer{Principal: auth.Anonymous, Address: netip.MustParseAddr("127.0.0.1")}
-
-// record is a produce request and a fetch request for one record.
-func writeAndRead(topic string, partition int32, value string) (*kmsg.ProduceRequest, *kmsg.FetchRequest) {
-	write := kmsg.NewPtrProduceRequest()
-	write.Version, write.Acks, write.TimeoutMillis = 9, -1, 5000
-	to := kmsg.NewProduceRequestTopic()
-	to.Topic = topic
-	one := kmsg.NewProduceRequestTopicPartition()
-	one.Partition = partition
-	one.Records = protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{Value: []byte(value)}})
-	to.Partitions = append(to.Partitions, one)
-	write.Topics = append(write.Topics, to)
-
-	read := kmsg.NewPtrFetchRequest()
-	read.Version, read.MaxBytes, read.SessionEpoch = 12, 1<<20, -1
-	from := kmsg.NewFetchRequestTopic()
-	from.Topic = topic
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.PartitionMaxBytes = partition, 1<<20
-	from.Partitions = append(from.Partitions, part)
-	read.Topics = append(read.Topics, from)
-	return write, read
-}
-
-// TestConsoleSeesTheCluster has the pages of one broker show what others lead.
-func TestConsoleSeesTheCluster(t *testing.T) {
-	clustertest.Run(t, clustertest.Options{Nodes: 3, Voters: 3, Settings: []string{"http.address=127.0.0.1:0"}}, func(t *testing.T, c *clustertest.Cluster) {
-		c.CreateTopic("t", 4, 3)
-		img := c.Node(1).Image()
-		cluster := c.Node(1).ConsoleCluster()
-		for id := range int32(4) {
-			leader, _ := img.Topic("t").LeaderOf(id)
-			write, read := writeAndRead("t", id, "hello")
-			resp, err := cluster.Ask(t.Context(), onThisMachine, leader, write)
-			if err != nil || resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode != 0 {
-				t.Fatalf("write to broker %d: %+v, %v", leader, resp, err)
-			}
-			resp, err = cluster.Ask(t.Context(), onThisMachine, leader, read)
-			if err != nil || !strings.Contains(string(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches), "hello") {
-				t.Errorf("read from broker %d: %+v, %v", leader, resp, err)
-			}
-		}
-		for id := range int32(3) {
-			status, page := c.Node(id+1).Do(http.MethodGet, "/ui/topics/t/partitions", "")
-			if n := strings.Count(page, `<td class="n">0</td><td class="n">1</td><td class="n">1</td>`); status != http.StatusOK || n != 4 {
-				t.Errorf("broker %d shows %d partitions with a record, status %d\n%s", id+1, n, status, page)
-			}
-		}
-	})
-}
-
-// TestConsoleHasTheViewersRights goes through what stands before the handlers.
-func TestConsoleHasTheViewersRights(t *testing.T) {
-	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		g := startGuarded(t, c, "http.address=127.0.0.1:0")
-		cluster := g.node.ConsoleCluster()
-		write, read := writeAndRead("t", 0, "hello")
-		for _, req := range []kmsg.Request{write, read} {
-			if _, err := cluster.Ask(t.Context(), onThisMachine, g.node.ID(), req); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-				t.Errorf("%T without a right: %v", req, err)
-			}
-			admin := console.Viewer{Principal: auth.User("admin"), Address: onThisMachine.Address}
-			if _, err := cluster.Ask(t.Context(), admin, g.node.ID(), req); err != nil {
-				t.Errorf("%T as super user: %v", req, err)
-			}
-		}
-		if _, page := g.node.Do(http.MethodGet, "/ui/topics", ""); strings.Contains(page, "hidden") {
-			t.Errorf("a topic without a right is shown\n%s", page)
-		}
-		g.store(right{metadata.ACLDescribe, metadata.ACLTopic, "t"}.entry(metadata.ACLAllow))
-		if _, page := g.node.Do(http.MethodGet, "/ui/topics", ""); strings.Contains(page, "hidden") || !strings.Contains(page, `/ui/topics/t"`) {
-			t.Errorf("with the right to one topic\n%s", page)
-		}
-		if status, _ := g.node.Do(http.MethodGet, "/ui/topics/hidden", ""); status != http.StatusNotFound {
-			t.Errorf("the page of a topic without a right: %d", status)
-		}
-	})
-}
 
 // TestLivePage has the page beside a test show what is written and what clients were refused,
 // at any broker.
@@ -137,7 +56,7 @@ func TestLivePage(t *testing.T) {
 		}
 		await("value-0", "value-1", "value-2")
 		for id, n := range c.Nodes() {
-			s := newTranscript(t, n)
+			s := clustertest.NewTranscript(t, n)
 			req := kmsg.NewPtrDeleteTopicsRequest()
 			req.TopicNames = []string{fmt.Sprintf("missing-%d", id)}
 			s.Ask(req, 5)

@@ -28,7 +28,7 @@ type controllersClient struct {
 
 func askControllers(t *testing.T, n *clustertest.Node, opts ...kgo.Opt) controllersClient {
 	t.Helper()
-	cl := n.Client(append(opts, kgo.SeedBrokers(n.Parts().QuorumAddress), kgo.RequestRetries(0))...)
+	cl := n.Client(append(opts, kgo.SeedBrokers(n.QuorumAddress()), kgo.RequestRetries(0))...)
 	return controllersClient{t, cl}
 }
 
@@ -117,7 +117,7 @@ func TestStoppingControllerLeavesRequestsWithoutAResponse(t *testing.T) {
 func TestControllersAskForRights(t *testing.T) {
 	t.Parallel()
 	authority := testutil.NewAuthority(t)
-	c := newEtcdCluster(t, 1, between(t, authority, "SASL_SSL")...)
+	c := newEtcdCluster(t, 1, clustertest.SecureBetweenNodes(t, authority, "SASL_SSL")...)
 	c.start(bothRoles, 1)
 	c.Node(1).Await("registration", registered(1))
 	as := func(user string) controllersClient {

@@ -3,9 +3,6 @@ package node_test
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"os"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,38 +17,9 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
-// scrape reads a node's metrics that begin with gregor_, by name and labels. Each must be
-// once in the tables of docs/metrics.md.
-func scrape(t *testing.T, n *clustertest.Node) map[string]string {
-	t.Helper()
-	status, body := n.Do(http.MethodGet, "/metrics", "")
-	if status != http.StatusOK {
-		t.Fatalf("%d: %s", status, body)
-	}
-	page, err := os.ReadFile("../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, list, _ := strings.Cut(string(page), "\n## All metrics\n")
-	values := map[string]string{}
-	for line := range strings.SplitSeq(body, "\n") {
-		if rest, ok := strings.CutPrefix(line, "# HELP gregor_"); ok {
-			name, _, _ := strings.Cut(rest, " ")
-			if n := strings.Count(list, "`gregor_"+name+"`") + strings.Count(list, "`gregor_"+name+"{"); n != 1 {
-				t.Errorf("gregor_%s is %d times in the tables of docs/metrics.md, and has to be there once", name, n)
-			}
-		}
-		if name, ok := strings.CutPrefix(line, "gregor_"); ok {
-			at := strings.LastIndexByte(name, ' ')
-			values[name[:at]] = name[at+1:]
-		}
-	}
-	return values
-}
-
 func wantMetrics(t *testing.T, n *clustertest.Node, want map[string]string) {
 	t.Helper()
-	got := scrape(t, n)
+	got := clustertest.Scrape(t, n)
 	for name, w := range want {
 		if got[name] != w {
 			t.Errorf("%s is %q, want %q", name, got[name], w)
@@ -69,7 +37,7 @@ func TestLateTransactionsAreTold(t *testing.T) {
 			"transaction.partition.verification.enable=false", "transaction.max.timeout.ms=600000",
 			"transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000") // or the broker may end it first
 		n.AwaitLoaded()
-		s := newTranscript(t, n)
+		s := clustertest.NewTranscript(t, n)
 		s.Topics("a")
 		id := "x"
 		p := s.Init(5, id, 60000, transcript.Nobody)
@@ -93,7 +61,7 @@ func TestCoordinatorMetrics(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Standalone(
 			"http.address=127.0.0.1:0", "transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=2")
-		s := newTranscript(t, n)
+		s := clustertest.NewTranscript(t, n)
 		s.Topics("a")
 		n.AwaitLoaded()
 		id, other, unknown := "x", "y", "unknown"
@@ -106,7 +74,7 @@ func TestCoordinatorMetrics(t *testing.T) {
 		q := s.Init(5, other, 60000, transcript.Nobody)
 		s.Produce(12, &other, q, 0, true, "a:0")
 		s.Produce(11, &unknown, q, 0, true, "a:1")
-		clustertest.TrueWithin(t, 20*time.Second, "the markers are written", func() bool { return n.Parts().Markers.Pending() == 0 })
+		clustertest.TrueWithin(t, 20*time.Second, "the markers are written", func() bool { return n.Markers.Pending() == 0 })
 		wantMetrics(t, n, map[string]string{
 			`group_coordinator_partitions{state="active"}`:        "2",
 			`group_coordinator_partitions{state="loading"}`:       "0",

@@ -29,7 +29,7 @@ func setCordoned(t *testing.T, n *clustertest.Node, dirs string) {
 func TestCordonedDirectoryGetsNoNewPartitions(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		a, b := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
-		n := c.StandaloneWith(node.Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+a+","+b, "cordoned.log.dirs="+a+"/")
+		n := c.StandaloneWith(node.Options{Store: memstore.New(), FS: clustertest.RealFiles}, "log.dirs="+a+","+b, "cordoned.log.dirs="+a+"/")
 		create := func(topic, wantDir string) {
 			t.Helper()
 			n.CreateTopic(topic, 4, 1)

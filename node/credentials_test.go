@@ -92,7 +92,7 @@ func TestControllersTakeUpANewAuthority(t *testing.T) {
 func TestStoresAreLoadedBeforeTheAnswer(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		a, dir := testutil.NewAuthority(t), t.TempDir()
-		c := adminOn(securedNode(t, cluster, a), "INT")
+		c := clustertest.AdminOn(clustertest.StartSecured(t, cluster, a), "INT")
 		for _, change := range []struct{ key, value, fault string }{
 			{"keystore.location", filepath.Join(dir, "missing.pem"), "missing.pem"},
 			{"keystore.location", a.Store(dir, "other.pem", pkix.Name{CommonName: "other"}), "ssl.allow.dn.changes"},
@@ -112,7 +112,7 @@ func TestStoresAreLoadedBeforeTheAnswer(t *testing.T) {
 
 func TestWarnsThatNobodyCanLogIn(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		securedNode(t, c, testutil.NewAuthority(t), "listener.name.both.sasl.enabled.mechanisms=SCRAM-SHA-512")
+		clustertest.StartSecured(t, c, testutil.NewAuthority(t), "listener.name.both.sasl.enabled.mechanisms=SCRAM-SHA-512")
 		if strings.Count(strings.Join(c.Logged(""), ""), "--add-scram") != 1 {
 			t.Error(strings.Join(c.Logged(""), ""))
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/metadata/service"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
@@ -77,7 +78,7 @@ func TestLogDirFails(t *testing.T) {
 		began := time.Now()
 		write()
 		t.Logf("written on after %v", time.Since(began))
-		if w := service.Warning(""); !errors.As(c.Node(1).LogDirsReady(), &w) || !strings.Contains(w.Error(), bad) {
+		if w := logsWarning(c.Node(1)); !strings.Contains(w, bad) {
 			t.Errorf("readiness warns of %q", w)
 		}
 		asFailed := func(img *metadata.Image) bool {
@@ -305,4 +306,13 @@ func hangsUntil(op vfs.Op, dir string, until <-chan struct{}) *vfs.Fault {
 		return nil
 	}
 	return &vfs.Fault{Until: until}
+}
+
+// logsWarning returns what the readiness check of the log directories warns of, or nothing if the check passes or fails.
+func logsWarning(n *clustertest.Node) string {
+	page := httptest.NewRecorder()
+	n.Admin.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/readyz?verbose", nil))
+	_, rest, _ := strings.Cut(page.Body.String(), "[!]logs ok, but ")
+	warning, _, _ := strings.Cut(rest, "\n")
+	return warning
 }

@@ -21,7 +21,7 @@ func TestDoctorNamesLostVoters(t *testing.T) {
 		t.Helper()
 		var report *diagnosis.Report
 		for range 30 { // a report waits a second or more for a voter that is down
-			report = c.Node(4).Parts().Doctor.Diagnose(t.Context(), auth.Requester{})
+			report = c.Node(4).Doctor().Diagnose(t.Context(), auth.Requester{})
 			if slices.ContainsFunc(report.Problems, func(f diagnosis.Finding) bool { return strings.Contains(f.Summary, summary) }) {
 				return
 			}

@@ -17,7 +17,7 @@ func TestOrdinaryDaysLogNoWarningOfEtcd(t *testing.T) {
 			t.Parallel()
 			c := newEtcdCluster(t, 3)
 			if protocol == "SSL" {
-				c.Settings = between(t, testutil.NewAuthority(t), protocol)
+				c.Settings = clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), protocol)
 			}
 			c.start(bothRoles, 1, 2)
 			kill := c.startProcess(3)

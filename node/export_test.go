@@ -11,35 +11,26 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/backup"
-	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/broker/handler"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/broker/secure"
-	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/console"
 	"github.com/gregor-broker/gregor/coordinator/group"
-	"github.com/gregor-broker/gregor/coordinator/txn/driver"
-	"github.com/gregor-broker/gregor/coordinator/txn/reconcile"
-	"github.com/gregor-broker/gregor/doctor"
 	"github.com/gregor-broker/gregor/link/followhttp"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node/internal/controllerport"
 	"github.com/gregor-broker/gregor/node/internal/liveness"
 	"github.com/gregor-broker/gregor/node/internal/nodeauth"
 	"github.com/gregor-broker/gregor/node/internal/reversedial"
-	"github.com/gregor-broker/gregor/schema/rest"
 )
 
 // The tests with running nodes are in package node_test, because clustertest imports this package. These are the private names that they use.
 
 const (
 	AcceptPlaintext      = nodeauth.AcceptPlaintext
-	AnonymousChanges     = anonymousChanges
 	HTTPTLSRequired      = httpTLSRequired
 	MetricsLoginRequired = metricsLoginRequired
-	MinISRKey            = minISRKey
 )
 
 var (
@@ -49,26 +40,8 @@ var (
 
 type MemberStore = memberStore
 
-// Parts are the parts that clustertest.Node lacks.
-type Parts struct {
-	Admin         *adminhttp.Server
-	Backup        *backup.Service
-	Doctor        *doctor.Doctor
-	Failures      *handler.Failures
-	Gate          *webaccess.Gate
-	Incarnation   metadata.ID
-	Log           zerolog.Logger
-	Markers       *driver.Markers
-	QuorumAddress string
-	Reconciler    *reconcile.Reconciler
-	Registry      *rest.Server
-	Spares        *reversedial.Controller
-}
-
-func (n *Node) Parts() *Parts {
-	return &Parts{n.admin, n.backup, n.doctor.Load(), n.failures, n.gate, n.incarnation, n.log, n.markers, n.quorum.address, n.reconciler, n.registry, n.spares}
-}
-
+func (n *Node) QuorumAddress() string                             { return n.quorum.address }
+func (n *Node) Spares() *reversedial.Controller                   { return n.spares }
 func (n *Node) BrokerWarnings() error                             { return n.brokerWarnings() }
 func (n *Node) CertificateMetrics() prometheus.Collector          { return n.security.watcher }
 func (n *Node) CheckFirstTopics() error                           { return n.firstTopics.check() }
@@ -76,10 +49,8 @@ func (n *Node) ConductChanged(c liveness.Conduct)                 { n.isolationP
 func (n *Node) ConsoleCluster() console.Cluster                   { return consoleCluster{n} }
 func (n *Node) FollowAPI(l followhttp.Follower) followhttp.Follow { return n.followAPI(l) }
 func (n *Node) LagMeter() lag.Meter                               { return n.lagMeter() }
-func (n *Node) LogDirsReady() error                               { return n.logDirsReady() }
 func (n *Node) QuorumServers(v *config.Values) handler.Quorum     { return n.quorumServers(v) }
 func (n *Node) RecordSample(now time.Time)                        { n.recordSample(now) }
-func (n *Node) ReloadCertificates()                               { n.security.watcher.Look() }
 
 func (n *Node) Call(ctx context.Context, id int32, message []byte) ([]byte, error) {
 	return n.call(ctx, id, message)

@@ -96,8 +96,8 @@ func TestWhoMayFollow(t *testing.T) {
 		open := func(lines ...string) *clustertest.Node {
 			return cluster.Standalone(lines...)
 		}
-		plain, forTests, logins := open(), open("testing.enable=true"), startWithLogin(t, cluster)
-		mixed := startWithLogin(t, cluster, "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0")
+		plain, forTests, logins := open(), open("testing.enable=true"), clustertest.StartWithLogin(t, cluster)
+		mixed := clustertest.StartWithLogin(t, cluster, "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0")
 		here := func(*http.Request) {}
 		elsewhere := func(r *http.Request) { r.RemoteAddr = "192.0.2.1:1" }
 		rebound := func(r *http.Request) { r.Host = "other.example:9644" }
@@ -117,8 +117,8 @@ func TestWhoMayFollow(t *testing.T) {
 			"one listener with logins": {mixed, here, 200, 401},
 			"a wrong password":         {mixed, func(r *http.Request) { r.SetBasicAuth("alice", "other") }, 401, 401},
 			"a user from elsewhere":    {logins, func(r *http.Request) { elsewhere(r); rebound(r); asAlice(r) }, 200, 200},
-			"a user without rights":    {startWithLogin(t, cluster, authorizer, "super.users=User:admin"), asAlice, 403, 403},
-			"a super user":             {startWithLogin(t, cluster, authorizer, "super.users=User:alice"), asAlice, 200, 200},
+			"a user without rights":    {clustertest.StartWithLogin(t, cluster, authorizer, "super.users=User:admin"), asAlice, 403, 403},
+			"a super user":             {clustertest.StartWithLogin(t, cluster, authorizer, "super.users=User:alice"), asAlice, 200, 200},
 		} {
 			for line, want := range map[string]int{
 				"GET /follow": c.look, "GET /follow/old/strays": c.look, "POST /follow": c.change, "PATCH /follow/old": c.change,
@@ -140,7 +140,7 @@ func TestWhoMayFollow(t *testing.T) {
 
 func TestFollowShowsOnlyWhatTheAskerMaySee(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := startWithLogin(t, c, "authorizer.class.name="+access.StandardAuthorizer, "super.users=User:admin")
+		n := clustertest.StartWithLogin(t, c, "authorizer.class.name="+access.StandardAuthorizer, "super.users=User:admin")
 		allow := func(op metadata.ACLOperation, on metadata.ACLResourceType, name string) {
 			acl := metadata.ACL{
 				ACLResource: metadata.ACLResource{Type: on, Name: name, Pattern: metadata.ACLPatternLiteral},
@@ -221,7 +221,7 @@ func TestFollowOverHTTP(t *testing.T) {
 		source, here := c.Standalone(), c.Standalone("http.address=127.0.0.1:0")
 		source.CreateTopic("t", 1, 1)
 		source.Produce("t", "v")
-		if text := fmt.Sprint(scrape(t, here)); strings.Contains(text, "follow_") {
+		if text := fmt.Sprint(clustertest.Scrape(t, here)); strings.Contains(text, "follow_") {
 			t.Errorf("without a link: %s", text)
 		}
 		const secret = "a-secret"
@@ -229,8 +229,8 @@ func TestFollowOverHTTP(t *testing.T) {
 		if status, text := here.Do(http.MethodPost, "/follow", link); status != http.StatusOK || strings.Contains(text, secret) {
 			t.Fatalf("%d %s", status, text)
 		}
-		clustertest.Soon(t, "copied bytes", func() bool { return scrape(t, here)["follow_bytes_total"] != "0" })
-		if m := scrape(t, here); m[`follow_state{link="old",state="shadow"}`] != "1" || m[`follow_state{link="old",state="own"}`] != "0" || m["follow_cut_records_total"] != "0" {
+		clustertest.Soon(t, "copied bytes", func() bool { return clustertest.Scrape(t, here)["follow_bytes_total"] != "0" })
+		if m := clustertest.Scrape(t, here); m[`follow_state{link="old",state="shadow"}`] != "1" || m[`follow_state{link="old",state="own"}`] != "0" || m["follow_cut_records_total"] != "0" {
 			t.Errorf("%v", m)
 		}
 		for _, path := range []string{"/follow", "/ui/following"} {
@@ -242,16 +242,16 @@ func TestFollowOverHTTP(t *testing.T) {
 }
 
 func followRoutes(n *clustertest.Node, link followhttp.Follower) http.Handler {
-	return adminhttp.Guards{Gate: n.Parts().Gate, Log: n.Parts().Log}.Guarded(n.FollowAPI(link).Routes())
+	return adminhttp.Guards{Gate: n.Gate, Log: n.Log}.Guarded(n.FollowAPI(link).Routes())
 }
 
 // Shards that copy a source's groups hear of no deleted topic. Only the last shard, which has the trial groups, is the cluster's own.
 func TestWhichShardsHearOfADeletionDuringALink(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		source, here := c.Standalone("offsets.topic.num.partitions=3"), c.Standalone("offsets.topic.num.partitions=3")
-		newTranscript(t, source).Topics("a")
+		clustertest.NewTranscript(t, source).Topics("a")
 		for range 2 {
-			newTranscript(t, here).Topics()
+			clustertest.NewTranscript(t, here).Topics()
 			here.AwaitLoaded()
 			before := here.Image().Revision
 			if _, err := here.Follow().Add(t.Context(), follow.AddRequest{Name: "old", Servers: []string{source.Addr("")}, ReplaceGroups: true}); err != nil {

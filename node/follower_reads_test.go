@@ -63,7 +63,7 @@ func TestNearestReplicaServes(t *testing.T) {
 		c.StartTogether([]int32{1, 2, 3})
 		c.AwaitBrokers(3)
 		c.CreateTopicOn("t", [][]int32{{1, 2, 3}})
-		w := startWriter(t, c)
+		w := clustertest.StartWriter(t, c)
 		var h fetchedFrom
 		cl := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("rack-2"), kgo.WithHooks(&h))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -80,7 +80,7 @@ func TestNearestReplicaServes(t *testing.T) {
 				next++
 			})
 		}
-		w.stop()
+		w.Stop()
 		t.Logf("fetches from the leader %d, from the replica in the rack %d, from the other %d", h.count(1), h.count(2), h.count(3))
 		if h.count(3) > 0 || h.count(1) > h.count(2) {
 			t.Error("the consumer reads elsewhere")

@@ -15,7 +15,7 @@ import (
 
 const delegationSecret = "a secret"
 
-func allowing(principal string, steps []step) (acls []metadata.ACL) {
+func aclsAllowing(principal string, steps []step) (acls []metadata.ACL) {
 	for _, s := range steps {
 		acls = append(acls, s.of(principal, metadata.ACLAllow))
 	}
@@ -55,13 +55,13 @@ func signedInRows() []accessRow {
 		{"for another user", []int16{3}, func(int16) kmsg.Request {
 			return &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: new("carol")}
 		}, nil},
-		{"for the client", []int16{1, 3}, plain(kmsg.CreateDelegationToken), nil},
+		{"for the client", []int16{1, 3}, emptyRequest(kmsg.CreateDelegationToken), nil},
 		{"of another user", []int16{1, 2}, func(int16) kmsg.Request { return &kmsg.RenewDelegationTokenRequest{HMAC: ofBob} }, nil},
 		{"of another user", []int16{1, 2}, func(int16) kmsg.Request { return &kmsg.ExpireDelegationTokenRequest{HMAC: ofBob} }, nil},
-		{"as a node", []int16{0}, plain(kmsg.Envelope), []step{anyCluster(metadata.ACLClusterAction)}},
-		{"", []int16{0, 2}, plain(kmsg.ApiVersions), nil},
-		{"", []int16{0}, plain(kmsg.GetTelemetrySubscriptions), nil},
-		{"", []int16{0}, plain(kmsg.PushTelemetry), nil},
+		{"as a node", []int16{0}, emptyRequest(kmsg.Envelope), []step{anyCluster(metadata.ACLClusterAction)}},
+		{"", []int16{0, 2}, emptyRequest(kmsg.ApiVersions), nil},
+		{"", []int16{0}, emptyRequest(kmsg.GetTelemetrySubscriptions), nil},
+		{"", []int16{0}, emptyRequest(kmsg.PushTelemetry), nil},
 	}
 }
 
@@ -82,11 +82,11 @@ func listingRows() []apiRow {
 		return &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}
 	}
 	return []apiRow{
-		{accessRow{"by the group", []int16{0, 5}, plain(kmsg.ListGroups), []step{describeGroup}}, showsGroups},
-		{accessRow{"by the cluster", []int16{5}, plain(kmsg.ListGroups), []step{anyCluster(metadata.ACLDescribe)}}, showsGroups},
-		{accessRow{"by the token", []int16{1, 3}, plain(kmsg.DescribeDelegationToken), []step{describeToken}}, showsBobsToken},
-		{accessRow{"by the owner", []int16{3}, plain(kmsg.DescribeDelegationToken), []step{describeOwner}}, showsBobsToken},
-		{accessRow{"", []int16{0, 2}, plain(kmsg.ListTransactions), []step{onTxn(metadata.ACLDescribe)}}, func(r kmsg.Response) bool {
+		{accessRow{"by the group", []int16{0, 5}, emptyRequest(kmsg.ListGroups), []step{describeGroup}}, showsGroups},
+		{accessRow{"by the cluster", []int16{5}, emptyRequest(kmsg.ListGroups), []step{anyCluster(metadata.ACLDescribe)}}, showsGroups},
+		{accessRow{"by the token", []int16{1, 3}, emptyRequest(kmsg.DescribeDelegationToken), []step{describeToken}}, showsBobsToken},
+		{accessRow{"by the owner", []int16{3}, emptyRequest(kmsg.DescribeDelegationToken), []step{describeOwner}}, showsBobsToken},
+		{accessRow{"", []int16{0, 2}, emptyRequest(kmsg.ListTransactions), []step{onTxn(metadata.ACLDescribe)}}, func(r kmsg.Response) bool {
 			return len(r.(*kmsg.ListTransactionsResponse).TransactionStates) > 0
 		}},
 		{accessRow{"", []int16{0, 2}, clusterOperations, []step{anyCluster(metadata.ACLDescribe), anyCluster(metadata.ACLCreate)}}, func(r kmsg.Response) bool {
@@ -115,7 +115,7 @@ func (g groupTrial) setACLs(acls []metadata.ACL) {
 // decision sends a row's request under some ACLs.
 func (g groupTrial) decision(row apiRow, version int16, acls []metadata.ACL) string {
 	if row.key() == kmsg.ShareAcknowledge { // needs a new share session each time
-		g.setACLs(allowing("User:*", g.shareFetch.steps))
+		g.setACLs(aclsAllowing("User:*", g.shareFetch.steps))
 		g.denied(g.shareFetch, version)
 	}
 	g.setACLs(acls)
@@ -131,10 +131,10 @@ func (g groupTrial) decision(row apiRow, version int16, acls []metadata.ACL) str
 // decisions allows one permission after the other. Then it denies each permission while all users have all of them.
 func (g groupTrial) decisions(row apiRow, version int16, principal string) (all []string) {
 	for i := range row.steps {
-		all = append(all, g.decision(row, version, allowing(principal, row.steps[:i+1])))
+		all = append(all, g.decision(row, version, aclsAllowing(principal, row.steps[:i+1])))
 	}
 	for _, s := range row.steps {
-		all = append(all, g.decision(row, version, append(allowing("User:*", row.steps), s.of(principal, metadata.ACLDeny))))
+		all = append(all, g.decision(row, version, append(aclsAllowing("User:*", row.steps), s.of(principal, metadata.ACLDeny))))
 	}
 	return all
 }

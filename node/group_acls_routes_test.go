@@ -134,7 +134,7 @@ func showsLiveRecord(g *guarded, token string) (status int, shown bool) {
 	request.Header.Set("Authorization", "Bearer "+token)
 	response := httptest.NewRecorder()
 	var streaming sync.WaitGroup
-	streaming.Go(func() { g.node.Parts().Admin.ServeHTTP(response, request) })
+	streaming.Go(func() { g.node.Admin.ServeHTTP(response, request) })
 	synctest.Wait() // the stream begins at the end of the log
 	if err := g.node.TryProduce("t", []string{value}, superUserLogin); err != nil {
 		g.T.Error(err)

@@ -41,7 +41,7 @@ func (i *tokenIssuer) startForMember(t *testing.T, c *clustertest.Cluster, lines
 	t.Helper()
 	n := i.startBroker(t, c, slices.Concat(withGroups, lines)...)
 	n.CreateTopic("t", 1, 1)
-	g := &guarded{Client: newTranscript(t, n), node: n}
+	g := &guarded{Client: clustertest.NewTranscript(t, n), node: n}
 	presentToken(g.Client, i.member("other", "team"))
 	return g
 }

@@ -109,7 +109,7 @@ func TestBothHTTPPortsResistDNSRebinding(t *testing.T) {
 
 func TestRegistryNamesTheSettingThatAdmitsAnonymousClients(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := startWithLogin(t, c, withRegistry)
+		n := clustertest.StartWithLogin(t, c, withRegistry)
 		for method, setting := range map[string]string{"GET": "anonymous.reads=true", "PUT": "anonymous.changes=true"} {
 			if _, body := sendToHost(t, n, method, n.SchemaRegistryURL()+"/config", "localhost"); !strings.Contains(body, setting) {
 				t.Errorf("%s: %s", method, body)
@@ -141,7 +141,7 @@ func TestMetricsWithNamesNeedALoginWhereKafkaHidesTheNames(t *testing.T) {
 		"turned on, also on loopback": {[]string{openListener, advertised, "http.metrics.login.required=true"}, true},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			site := startWithLogin(t, cluster, c.lines...).Parts().Admin
+			site := clustertest.StartWithLogin(t, cluster, c.lines...).Admin
 			for _, path := range []string{"/metrics/kafka", "/metrics/clients"} {
 				r, w := httptest.NewRequest(http.MethodGet, "http://broker"+path, nil), httptest.NewRecorder() // from another machine
 				site.ServeHTTP(w, r)
@@ -175,8 +175,8 @@ func TestPasswordsNeedHTTPSWhereKafkaNeedsTLS(t *testing.T) {
 		"turned on":              {append([]string{"http.tls.required=true"}, withoutTLS...), true},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			lines := append(between(t, testutil.NewAuthority(t), "SSL"), "listeners=PLAINTEXT://127.0.0.1:0", "http.address=0.0.0.0:0")
-			site := cluster.Standalone(append(lines, c.lines...)...).Parts().Admin
+			lines := append(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SSL"), "listeners=PLAINTEXT://127.0.0.1:0", "http.address=0.0.0.0:0")
+			site := cluster.Standalone(append(lines, c.lines...)...).Admin
 			for path, takesPassword := range map[string]bool{"/ui/login": true, "/doctor": true, "/metrics/kafka": true, "/metrics": false, "/livez": false} {
 				for _, from := range []string{"192.0.2.7:1", "127.0.0.1:1"} {
 					r, w := httptest.NewRequest(http.MethodGet, "http://broker"+path, nil), httptest.NewRecorder()

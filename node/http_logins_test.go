@@ -18,7 +18,7 @@ import (
 
 func TestHTTPFollowsDynamicClientAuth(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := c.Standalone(append(between(t, testutil.NewAuthority(t), "SSL"), "ssl.client.auth=requested", "super.users=User:ANONYMOUS",
+		n := c.Standalone(append(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SSL"), "ssl.client.auth=requested", "super.users=User:ANONYMOUS",
 			"listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "testing.enable=true", withRegistry)...)
 		for _, step := range []struct {
 			asked  string
@@ -61,7 +61,7 @@ func TestSecuredBrokerHasNoLinkFromTheLogByDefault(t *testing.T) {
 		"off":               {[]string{noLogins, "console.login.link=off"}, refused, refused},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			site := startWithLogin(t, cluster, c.lines...).Parts().Admin
+			site := clustertest.StartWithLogin(t, cluster, c.lines...).Admin
 			for from, want := range map[string]int{"127.0.0.1:1": c.here, "192.0.2.7:1": c.elsewhere} {
 				r, answer := httptest.NewRequest(http.MethodPost, "http://localhost/ui/login/link", nil), httptest.NewRecorder()
 				r.RemoteAddr = from
@@ -85,12 +85,12 @@ func TestSchemasNeedALoginWhereKafkaDoes(t *testing.T) {
 	}{
 		"logins":             {nil, 200, 401, 401},
 		"reads kept open":    {[]string{anonymousReads}, 200, 200, 401},
-		"changes kept open":  {[]string{node.AnonymousChanges + "=true"}, 200, 200, 200},
+		"changes kept open":  {[]string{"schema.registry.allow.anonymous.changes=true"}, 200, 200, 200},
 		"a listener without": {[]string{"listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0"}, 200, 200, 200},
 		"an authorizer":      {[]string{anonymousReads, "authorizer.class.name=" + access.StandardAuthorizer, "super.users=User:alice"}, 401, 401, 401},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			registry := startWithLogin(t, cluster, append(c.lines, withRegistry)...).SchemaRegistryURL()
+			registry := clustertest.StartWithLogin(t, cluster, append(c.lines, withRegistry)...).SchemaRegistryURL()
 			for _, r := range []struct {
 				user, method, path, body string
 				want                     int
@@ -131,7 +131,7 @@ func TestRoutesForTestsAreGuardedAsTheCluster(t *testing.T) {
 		"anonymous without rights": {[]string{authorizer, "super.users=User:alice", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0"}, 401, 204},
 	} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-			n := startWithLogin(t, cluster, append(c.lines, "testing.enable=true")...)
+			n := clustertest.StartWithLogin(t, cluster, append(c.lines, "testing.enable=true")...)
 			for user, want := range map[string]int{"": c.anonymous, "alice": c.alice} {
 				for path, method := range map[string]string{"reset": http.MethodPost, "faults": http.MethodDelete} {
 					if status := sendAs(t, cluster, user, method, "http://"+n.HTTPAddr()+"/test/"+path, ""); status != want {
@@ -152,7 +152,7 @@ func TestRoutesForTestsAreGuardedAsTheCluster(t *testing.T) {
 // A page of another site can have its host name lead to this machine. It is no client of a listener on loopback.
 func TestForeignHostNeedsALogin(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := startWithLogin(t, c, withRegistry, "testing.enable=true", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
+		n := clustertest.StartWithLogin(t, c, withRegistry, "testing.enable=true", "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
 			"authorizer.class.name="+access.StandardAuthorizer, "super.users=User:ANONYMOUS")
 		for host, served := range map[string]bool{"localhost:1": true, "broker": true, "127.0.0.1:1": true, "other.example:1": false} {
 			for _, address := range []string{n.ConsoleURL(), n.SchemaRegistryURL() + "/subjects", "http://" + n.HTTPAddr() + "/test/faults", "http://" + n.HTTPAddr() + "/follow"} {
@@ -204,7 +204,7 @@ func TestGateAsksAsListenersDo(t *testing.T) {
 			if tc.user != "" {
 				r.SetBasicAuth(tc.user, tc.password)
 			}
-			c, err := n.Parts().Gate.Authenticate(r, auth.UseAPI)
+			c, err := n.Gate.Authenticate(r, auth.UseAPI)
 			if tc.want == "" {
 				if status := webaccess.Refuse(http.Header{}, err); err == nil || status != http.StatusUnauthorized {
 					t.Fatalf("%v, %v", c, err)
@@ -248,8 +248,8 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			lines := append(between(t, a, "SSL"), "log.dirs="+t.TempDir(), withRegistry, "listeners=PLAINTEXT://127.0.0.1:0,"+c.listeners,
-				"listener.security.protocol.map=PLAINTEXT:SSL,PASSWORDS:SASL_SSL,CERTIFICATES:SSL", "sasl.enabled.mechanisms=PLAIN", "listener.name.passwords"+aliceLogin,
+			lines := append(clustertest.SecureBetweenNodes(t, a, "SSL"), "log.dirs="+t.TempDir(), withRegistry, "listeners=PLAINTEXT://127.0.0.1:0,"+c.listeners,
+				"listener.security.protocol.map=PLAINTEXT:SSL,PASSWORDS:SASL_SSL,CERTIFICATES:SSL", "sasl.enabled.mechanisms=PLAIN", "listener.name.passwords"+clustertest.AliceLogin,
 				"super.users=User:CN=node;User:alice;User:CN=alice,OU=Ops")
 			n := startNode(t, node.Options{Store: memstore.New()}, append(lines, c.lines...)...)
 			var got [5]int
@@ -282,7 +282,7 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 func TestRegistryNamesTheAuthoritiesOfAllListeners(t *testing.T) {
 	t.Parallel()
 	first, second := testutil.NewAuthority(t), testutil.NewAuthority(t)
-	n := startNode(t, node.Options{Store: memstore.New()}, append(between(t, first, "SSL"), "log.dirs="+t.TempDir(), withRegistry,
+	n := startNode(t, node.Options{Store: memstore.New()}, append(clustertest.SecureBetweenNodes(t, first, "SSL"), "log.dirs="+t.TempDir(), withRegistry,
 		"listeners=PLAINTEXT://127.0.0.1:0,ONE://127.0.0.1:0,TWO://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:SSL,ONE:SSL,TWO:SSL",
 		"listener.name.two.ssl.truststore.location="+second.File(t.TempDir(), "second.pem", second.PEM), "super.users=User:CN=node;User:CN=alice,OU=Ops")...)
 	for listener, issuer := range map[string]*testutil.Authority{"ONE": first, "TWO": second} {

@@ -75,7 +75,7 @@ const bearerModule = ".oauthbearer.sasl.jaas.config=org.apache.kafka.common.secu
 func (i *tokenIssuer) trustedBy(listener string) []string {
 	prefix := "listener.name." + listener
 	return []string{
-		prefix + ".sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", prefix + bearerModule, prefix + aliceLogin,
+		prefix + ".sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", prefix + bearerModule, prefix + clustertest.AliceLogin,
 		prefix + ".oauthbearer.sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		prefix + ".sasl.oauthbearer.jwks.endpoint.url=" + i.url, prefix + ".sasl.oauthbearer.expected.issuer=" + i.url,
 		prefix + ".sasl.oauthbearer.expected.audience=kafka",
@@ -85,7 +85,7 @@ func (i *tokenIssuer) trustedBy(listener string) []string {
 // startBroker starts a broker whose listener CLIENTS trusts the issuer.
 func (i *tokenIssuer) startBroker(t *testing.T, c *clustertest.Cluster, lines ...string) *clustertest.Node {
 	t.Helper()
-	return startWithLogin(t, c, slices.Concat(i.trustedBy("clients"), []string{withRegistry}, lines)...)
+	return clustertest.StartWithLogin(t, c, slices.Concat(i.trustedBy("clients"), []string{withRegistry}, lines)...)
 }
 
 const (
@@ -106,7 +106,7 @@ func serveWithToken(n *clustertest.Node, peer, token, request, form string, head
 		r.Header.Set(pair[0], pair[1])
 	}
 	response := httptest.NewRecorder()
-	n.Parts().Admin.ServeHTTP(response, r)
+	n.Admin.ServeHTTP(response, r)
 	return response
 }
 
@@ -216,7 +216,7 @@ func TestHTTPTokensNeedAListenerThatTheClientCouldUse(t *testing.T) {
 		}
 	})
 	clustertest.RunCase(t, "two issuers on loopback", clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := startWithLogin(t, c, append(slices.Concat(issuer.trustedBy("more"), other.trustedBy("local")), twoClientListeners,
+		n := clustertest.StartWithLogin(t, c, append(slices.Concat(issuer.trustedBy("more"), other.trustedBy("local")), twoClientListeners,
 			"listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,MORE:SASL_PLAINTEXT,LOCAL:SASL_PLAINTEXT")...)
 		fetches := issuer.fetches.Load()
 		for _, i := range []*tokenIssuer{issuer, other} {
@@ -243,7 +243,7 @@ func TestHTTPTokensNeedTheListenersTLS(t *testing.T) {
 	} {
 		clustertest.RunCase(t, setting, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			ca := testutil.NewAuthority(t)
-			n := startWithLogin(t, c, append(slices.Concat(between(t, ca, "SSL"), issuer.trustedBy("local")), withRegistry, twoClientListeners,
+			n := clustertest.StartWithLogin(t, c, append(slices.Concat(clustertest.SecureBetweenNodes(t, ca, "SSL"), issuer.trustedBy("local")), withRegistry, twoClientListeners,
 				"listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,MORE:SASL_SSL,LOCAL:SASL_SSL", "inter.broker.listener.name=CLIENTS",
 				"super.users=User:alice;User:ada", "listener.name.local."+setting)...)
 			untrusted, older := testutil.NewAuthority(t).Client("proxy"), ca.Client("")
@@ -306,7 +306,7 @@ func TestHTTPTokensThatAreUnusableAreIgnored(t *testing.T) {
 	issuer, other := startIssuer(t), startIssuer(t)
 	for name, lines := range map[string][]string{"another issuer": issuer.trustedBy("more"), "no listener for tokens": nil} {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-			n := startWithLogin(t, c, append(lines, twoClientListeners)...)
+			n := clustertest.StartWithLogin(t, c, append(lines, twoClientListeners)...)
 			unusable := other.token("ada")
 			for request, want := range map[string]int{"GET /ui/topics": 200, "GET /metrics": 200, "GET /metrics/kafka": 200, "GET /ui/access/user": 303} {
 				if got := serveWithToken(n, loopbackPeer, unusable, request, ""); got.Code != want {

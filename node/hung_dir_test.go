@@ -41,7 +41,7 @@ func TestNothingWaitsForAHungLogDirectory(t *testing.T) {
 		// The helpers of cutCluster poll; broker 1 has both of its roles here.
 		poll := &cutCluster{t: t, scribe: map[int32]*transcript.Client{}}
 		connect := func(broker int32) {
-			s := newTranscript(t, c.Node(broker))
+			s := clustertest.NewTranscript(t, c.Node(broker))
 			poll.scribe[coordinatorBroker], poll.scribe[partitionBroker] = s, s
 		}
 		succeeds := func(request func(*transcript.Client)) {
@@ -97,7 +97,7 @@ func TestShardOnAHungDiskHoldsUpNoListing(t *testing.T) {
 	options := clustertest.Options{Nodes: 3, Voters: 3, RealClock: true, Settings: []string{"log.dir.stall.timeout.ms=0", "failure.detector.timeout.ms=0"}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn(metadata.TransactionsTopic, [][]int32{{1, 2, 3}})
-		poll := &cutCluster{t: t, scribe: map[int32]*transcript.Client{coordinatorBroker: newTranscript(t, c.Node(1))}}
+		poll := &cutCluster{t: t, scribe: map[int32]*transcript.Client{coordinatorBroker: clustertest.NewTranscript(t, c.Node(1))}}
 		poll.eventually(coordinatorBroker, func(s *transcript.Client) { s.Init(5, "first", 600_000, transcript.Nobody) }, "NONE")
 
 		setConfigs(t, c, metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"}, map[string]string{"log.dir.stall.timeout.ms": "500"})
@@ -115,7 +115,7 @@ func TestShardOnAHungDiskHoldsUpNoListing(t *testing.T) {
 		if left := c.Node(1).Txns.Partitions(); len(left) > 0 {
 			t.Fatalf("the broker still has the shards %v", left)
 		}
-		listed := newTranscript(t, c.Node(1)).Ask(kmsg.NewPtrListTransactionsRequest(), 0).(*kmsg.ListTransactionsResponse)
+		listed := clustertest.NewTranscript(t, c.Node(1)).Ask(kmsg.NewPtrListTransactionsRequest(), 0).(*kmsg.ListTransactionsResponse)
 		if listed.ErrorCode != 0 || len(listed.TransactionStates) > 0 {
 			t.Errorf("the list is %+v", listed)
 		}

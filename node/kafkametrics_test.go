@@ -2,8 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"net/http"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,21 +17,7 @@ type series map[string]float64
 
 func scrapePage(t *testing.T, n *clustertest.Node, path string) series {
 	t.Helper()
-	status, body := n.Do(http.MethodGet, path, "")
-	if status != 200 {
-		t.Fatalf("%s: %d %s", path, status, body)
-	}
-	out := series{}
-	for line := range strings.Lines(body) {
-		if at := strings.LastIndexByte(line, ' '); at > 0 && line[0] != '#' {
-			value, err := strconv.ParseFloat(strings.TrimSpace(line[at:]), 64)
-			if err != nil {
-				t.Fatalf("%q: %v", line, err)
-			}
-			out[line[:at]] = value
-		}
-	}
-	return out
+	return clustertest.Samples(t, n, path)
 }
 
 // names are the metrics that have a sample.

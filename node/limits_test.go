@@ -37,7 +37,7 @@ func TestLimitsAreDynamic(t *testing.T) {
 		n.Produce("t", "a value")
 		wantMetrics(t, n, map[string]string{"producer_ids": "1"})
 		set("producer.id.expiration.ms", "1")
-		clustertest.Soon(t, "producers to be forgotten", func() bool { return scrape(t, n)["producer_ids"] == "0" })
+		clustertest.Soon(t, "producers to be forgotten", func() bool { return clustertest.Scrape(t, n)["producer_ids"] == "0" })
 
 		first := n.Dial(addr)
 		if err := askVersions(first); err != nil {

@@ -15,7 +15,7 @@ func TestFalseAlarmEnds(t *testing.T) {
 		id := c.Node(1).Image().ControllerID()
 		c.Node(id).Await("three brokers", clustertest.Serving(3))
 		active, accused := c.Node(id), c.Node(id%3+1)
-		declared, err := active.Controller.DeclareFailed(t.Context(), accused.ID(), accused.Parts().Incarnation)
+		declared, err := active.Controller.DeclareFailed(t.Context(), accused.ID(), accused.Incarnation)
 		if err != nil || declared == 0 {
 			t.Fatal(declared, err)
 		}
@@ -23,7 +23,7 @@ func TestFalseAlarmEnds(t *testing.T) {
 			b := img.Broker(accused.ID())
 			return b.Revision > declared && b.Active() && !b.Failed
 		})
-		if got := scrape(t, active); got[`failure_detector_failures_total{reason="metadata_stalled"}`] == "" {
+		if got := clustertest.Scrape(t, active); got[`failure_detector_failures_total{reason="metadata_stalled"}`] == "" {
 			t.Errorf("the failure detector has no metrics: %v", got)
 		}
 	})

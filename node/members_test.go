@@ -321,7 +321,7 @@ func (c *etcdCluster) addVoters(t *testing.T, ids ...int32) {
 func TestGrownQuorumOutlivesItsBootstrapServer(t *testing.T) {
 	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
-	c := newEtcdCluster(t, 3, between(t, testutil.NewAuthority(t), "SASL_SSL")...)
+	c := newEtcdCluster(t, 3, clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_SSL")...)
 	c.bootstrapFrom(1)
 	c.start(bothRoles, 1, 2, 3)
 	c.start("broker", 4)

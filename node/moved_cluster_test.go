@@ -105,7 +105,7 @@ func TestCopyOfAClusterStaysApart(t *testing.T) {
 			t.Parallel()
 			original := newEtcdCluster(t, 3, "controlled.shutdown.enable=false", "broker.session.timeout.ms=4000")
 			if tc.secured {
-				original.Settings = append(original.Settings, between(t, testutil.NewAuthority(t), "SASL_SSL")...)
+				original.Settings = append(original.Settings, clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_SSL")...)
 			}
 			var ports []int
 			for id, controller := range original.ports {

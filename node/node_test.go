@@ -163,9 +163,9 @@ func TestLastDirectoryFails(t *testing.T) {
 func TestDirectoryInUse(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		dir := t.TempDir()
-		c.StandaloneWith(node.Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+dir)
+		c.StandaloneWith(node.Options{Store: memstore.New(), FS: clustertest.RealFiles}, "log.dirs="+dir)
 		_, err := c.TryStart(node.Options{
-			Store: memstore.New(), FS: realFiles, Log: zerolog.Nop(),
+			Store: memstore.New(), FS: clustertest.RealFiles, Log: zerolog.Nop(),
 			Config: clustertest.Values(t, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+dir),
 		})
 		if !errors.Is(err, vfs.ErrLocked) {
@@ -202,13 +202,10 @@ func TestStartFailsCleanly(t *testing.T) {
 	}
 }
 
-// realFiles is for a test in simulated time that reads or changes a node's files with package os.
-var realFiles = vfs.Volatile{FS: vfs.OS{}}
-
 func TestNodeLimitsRepeatedWarnings(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Voters: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		for range 10 * loglimit.Burst {
-			c.Node(1).Parts().Log.Warn().Msg("flood")
+			c.Node(1).Log.Warn().Msg("flood")
 		}
 		c.Stop(1)
 		if passed, counted := c.Logged(`"message":"flood"`), c.Logged(`"repeated":"flood"`); len(passed) > 2*loglimit.Burst || len(counted) == 0 {

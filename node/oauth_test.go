@@ -25,7 +25,7 @@ func TestOAuthIssuerMayBeDown(t *testing.T) {
 	issuer.down.Store(true)
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := issuer.startBroker(t, c, "sasl.oauthbearer.jwks.endpoint.refresh.ms=60000")
-		accepts := func() bool { return presentToken(newTranscript(t, n), issuer.token("ada")) == "" }
+		accepts := func() bool { return presentToken(clustertest.NewTranscript(t, n), issuer.token("ada")) == "" }
 		if accepts() {
 			t.Error("a token is accepted without keys")
 		}
@@ -49,7 +49,7 @@ func TestOAuthRejectionsReachTheDoctor(t *testing.T) {
 		registerWithToken(n, issuer.sign(issuer.content("EdDSA", "ada", auth.Claims{"aud": "mail"})), "s")
 		awaitFinding(n, `it has "mail", and the broker expects "kafka"`)
 
-		client := newTranscript(t, n)
+		client := clustertest.NewTranscript(t, n)
 		if told := presentToken(client, other.token("ada")); told != `{"status":"invalid_token"}` {
 			t.Errorf("the client is told %s", told)
 		}
@@ -135,7 +135,7 @@ func TestOAuthLinkCopiesNoTopicThatAGroupsDenialWouldNotProtect(t *testing.T) {
 		ofSource, claim, _ := strings.Cut(claims, " to ")
 		clustertest.RunCase(t, claims, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=wages,orders")...)
-			(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLAll, "wages").of("Group:guests", metadata.ACLDeny))
+			(&guarded{clustertest.NewTranscript(t, from), from}).store(topicRight(metadata.ACLAll, "wages").of("Group:guests", metadata.ACLDeny))
 			to := issuer.startBroker(t, c, append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+claim)...)
 			expectWarning := func(where string, output any) {
 				t.Helper()
@@ -201,8 +201,8 @@ func TestOAuthForwardingNeedsTheSourcesGroups(t *testing.T) {
 				t.Fatal(err)
 			}
 			to.Await("the mirror topic", func(img *metadata.Image) bool { return img.Topic("orders") != nil })
-			(&guarded{newTranscript(t, from), from}).store(tc.acl)
-			client := newTranscript(t, to)
+			(&guarded{clustertest.NewTranscript(t, from), from}).store(tc.acl)
+			client := clustertest.NewTranscript(t, to)
 			presentToken(client, issuer.member("team"))
 			expectWrite := func(want string) {
 				t.Helper()
@@ -258,7 +258,7 @@ func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
 		expectWrite(2, "shop", "NONE")
 		expectWrite(2, "ops", "Group:ops on the topic exists in only one")
 
-		(&guarded{newTranscript(t, from), from}).store(topicRight(metadata.ACLWrite, "orders").of("Group:guests", metadata.ACLDeny))
+		(&guarded{clustertest.NewTranscript(t, from), from}).store(topicRight(metadata.ACLWrite, "orders").of("Group:guests", metadata.ACLDeny))
 		c.Stop(2)
 		start(2, "")
 		expectWrite(1, "shop", "NONE")

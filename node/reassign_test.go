@@ -19,8 +19,8 @@ import (
 func TestReassignment(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 3, Voters: 3}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", [][]int32{{1}})
-		w := startWriter(t, c)
-		w.await(100)
+		w := clustertest.StartWriter(t, c)
+		w.Await(100)
 		for _, to := range [][]int32{{1, 2}, {3, 2}, {3}} {
 			move := []metadata.Reassignment{{Topic: "t", Partition: 0, Replicas: to}}
 			if res, err := c.Node(2).Controller.Reassign(t.Context(), move, true); err != nil || res[0].Err != nil {
@@ -30,11 +30,11 @@ func TestReassignment(t *testing.T) {
 				p := img.Topic("t").Partitions[0]
 				return len(p.Replicas) == len(to) && len(p.ISR) == len(to) && p.Leader == to[0] && len(p.Adding) == 0
 			})
-			w.await(w.count() + 100)
+			w.Await(w.Count() + 100)
 		}
-		acked, gap := w.stop()
+		acked, gap := w.Stop()
 		t.Logf("%d records acknowledged, the longest gap %v", len(acked), gap)
-		if missing := missingValues(c, "t", acked); len(missing) > 0 {
+		if missing := clustertest.MissingValues(c, "t", acked); len(missing) > 0 {
 			t.Errorf("%d of %d acknowledged records are lost", len(missing), len(acked))
 		}
 		for _, id := range []int32{1, 2} {

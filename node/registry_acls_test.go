@@ -78,7 +78,7 @@ func TestACLsOfSubjects(t *testing.T) {
 		ask := func(n *clustertest.Node, user, request string) (int, string) {
 			method, rest, _ := strings.Cut(request, " ")
 			path, body, _ := strings.Cut(rest, " ")
-			status, answer := n.Parts().Registry.Ask(t.Context(), auth.Requester{Principal: auth.User(user), Address: netip.IPv6Loopback()}, method, path, []byte(body))
+			status, answer := n.Registry.Ask(t.Context(), auth.Requester{Principal: auth.User(user), Address: netip.IPv6Loopback()}, method, path, []byte(body))
 			return status, string(answer)
 		}
 		const (
@@ -185,11 +185,11 @@ func TestACLsOfSubjects(t *testing.T) {
 			}
 		}
 		for user, want := range map[string]bool{"shop": false, "auditor": false, admin: true} {
-			if c.Node(2).Parts().Registry.MayDecode(t.Context(), auth.Requester{Principal: auth.User(user)}, decode.ID{GUID: secretGUID, Subject: "t-value"}) != want {
+			if c.Node(2).Registry.MayDecode(t.Context(), auth.Requester{Principal: auth.User(user)}, decode.ID{GUID: secretGUID, Subject: "t-value"}) != want {
 				t.Errorf("%s may decode by the guid: %v", user, !want)
 			}
 		}
-		if !c.Node(2).Parts().Registry.MayDecode(t.Context(), auth.Requester{Principal: auth.User("shop")}, decode.ID{GUID: secretGUID, Subject: "pay-secret"}) {
+		if !c.Node(2).Registry.MayDecode(t.Context(), auth.Requester{Principal: auth.User("shop")}, decode.ID{GUID: secretGUID, Subject: "pay-secret"}) {
 			t.Error("the topic's own subject is not decoded by its guid")
 		}
 		c.Stop(2)

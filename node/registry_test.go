@@ -170,7 +170,7 @@ func TestRegistryStays(t *testing.T) {
 func TestFindSchema(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Standalone(withRegistry)
-		if s := n.Parts().Registry.Schema(t.Context(), decode.ID{Number: 7}); s != nil {
+		if s := n.Registry.Schema(t.Context(), decode.ID{Number: 7}); s != nil {
 			t.Errorf("found %v", s)
 		}
 		wantRegistry(t, n, "POST", "/subjects/id/versions", schemaBody{Schema: `{"type":"fixed","name":"ID","size":2}`}, 200)
@@ -180,10 +180,10 @@ func TestFindSchema(t *testing.T) {
 		if err := json.Unmarshal([]byte(answer), &made); err != nil {
 			t.Fatal(err)
 		}
-		if s := n.Parts().Registry.Schema(t.Context(), decode.ID{GUID: made.GUID}); s == nil || s.Canonical() != `{"type":"array","items":"ID"}` {
+		if s := n.Registry.Schema(t.Context(), decode.ID{GUID: made.GUID}); s == nil || s.Canonical() != `{"type":"array","items":"ID"}` {
 			t.Errorf("by guid %v", s)
 		}
-		if s := n.Parts().Registry.Schema(t.Context(), decode.ID{Number: 1}); s == nil || s.Canonical() != `{"type":"fixed","name":"ID","size":2}` {
+		if s := n.Registry.Schema(t.Context(), decode.ID{Number: 1}); s == nil || s.Canonical() != `{"type":"fixed","name":"ID","size":2}` {
 			t.Errorf("by id %v", s)
 		}
 	})

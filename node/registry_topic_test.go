@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
@@ -67,11 +66,11 @@ func TestSchemasMinISRGrowsWithTheReplicas(t *testing.T) {
 		wantRegistry(t, c.Node(1), "POST", "/subjects/a/versions", schemaBody{Schema: `"int"`}, 200)
 		c.Start(2)
 		c.Node(1).Await("two brokers", clustertest.Serving(2))
-		lower := metadata.ConfigOp{Key: node.MinISRKey, Value: new("1")}
+		lower := metadata.ConfigOp{Key: "min.insync.replicas", Value: new("1")}
 		for range 2 {
-			c.Node(1).Await("a minimum of one", schemasTopicHas(node.MinISRKey, "1"))
+			c.Node(1).Await("a minimum of one", schemasTopicHas("min.insync.replicas", "1"))
 			c.Start(3)
-			c.Node(1).Await("a minimum of two", schemasTopicHas(node.MinISRKey, "2"))
+			c.Node(1).Await("a minimum of two", schemasTopicHas("min.insync.replicas", "2"))
 			alterSchemasTopic(t, c.Node(1), lower, kerr.InvalidConfig)
 			c.Stop(3)
 			alterSchemasTopic(t, c.Node(1), lower, nil)

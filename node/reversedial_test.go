@@ -40,7 +40,7 @@ func TestSeparateControllerCallsASecuredBroker(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bare := slices.DeleteFunc(between(t, testutil.NewAuthority(t), test.protocol), func(line string) bool {
+			bare := slices.DeleteFunc(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), test.protocol), func(line string) bool {
 				return strings.Contains(line, "inter.broker") || strings.Contains(line, ".plaintext.")
 			})
 			c := newEtcdCluster(t, 1, append(bare, test.lines...)...)
@@ -69,7 +69,7 @@ func TestSeparateControllerCallsASecuredBroker(t *testing.T) {
 			}
 			call()
 			if test.expires {
-				later, err := controller.Parts().Spares.Dial(t.Context(), "tcp", reversedial.Address(c.Node(2).Parts().Incarnation, ""))
+				later, err := controller.Spares().Dial(t.Context(), "tcp", reversedial.Address(c.Node(2).Incarnation, ""))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -83,10 +83,10 @@ func TestSeparateControllerCallsASecuredBroker(t *testing.T) {
 
 func TestOfferNeedsClusterAction(t *testing.T) {
 	t.Parallel()
-	c := newEtcdCluster(t, 1, between(t, testutil.NewAuthority(t), "SASL_PLAINTEXT")...)
+	c := newEtcdCluster(t, 1, clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_PLAINTEXT")...)
 	c.start("controller", 1)
 	offer := func(user string, process metadata.ID) net.Conn {
-		conn := c.Node(1).Dial(c.Node(1).Parts().QuorumAddress)
+		conn := c.Node(1).Dial(c.Node(1).QuorumAddress())
 		w := &wire{t, conn}
 		w.say("hs PLAIN")
 		w.say(fmt.Sprintf("sa ~%s~%[1]s-secret", user))
@@ -98,7 +98,7 @@ func TestOfferNeedsClusterAction(t *testing.T) {
 		return conn
 	}
 	hasSpare := func(process metadata.ID) bool {
-		conn, err := c.Node(1).Parts().Spares.DialBriefly(t.Context(), "tcp", reversedial.Address(process, ""))
+		conn, err := c.Node(1).Spares().DialBriefly(t.Context(), "tcp", reversedial.Address(process, ""))
 		if err == nil {
 			conn.Close()
 		}

@@ -21,9 +21,9 @@ import (
 func TestNoSecretInLogs(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		a := testutil.NewAuthority(t)
-		n := securedNode(t, cluster, a, "delegation.token.secret.key=geheim-token-key",
+		n := clustertest.StartSecured(t, cluster, a, "delegation.token.secret.key=geheim-token-key",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:admin")
-		direct := adminOn(n, "INT")
+		direct := clustertest.AdminOn(n, "INT")
 		user := kadm.UpsertSCRAM{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "geheim-carol"}
 		if _, err := direct.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user}); err != nil {
 			t.Fatal(err)
@@ -77,9 +77,9 @@ func TestNoSecretInLogs(t *testing.T) {
 // is nobody's stays out of the log, as people type passwords there.
 func TestLogNamesTheCauseOfAFailedLogin(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := securedNode(t, c, testutil.NewAuthority(t))
+		n := clustertest.StartSecured(t, c, testutil.NewAuthority(t))
 		user := kadm.UpsertSCRAM{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "right"}
-		if _, err := adminOn(n, "INT").AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user}); err != nil {
+		if _, err := clustertest.AdminOn(n, "INT").AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user}); err != nil {
 			t.Fatal(err)
 		}
 		logged := func(want string) {

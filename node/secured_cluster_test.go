@@ -30,25 +30,6 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
-// between are the keys that secure everything between nodes.
-func between(t *testing.T, a *testutil.Authority, protocol string) []string {
-	t.Helper()
-	dir := t.TempDir()
-	lines := []string{
-		"listener.security.protocol.map=PLAINTEXT:" + protocol + ",CONTROLLER:" + protocol, "inter.broker.listener.name=PLAINTEXT",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + a.Store(dir, "server.pem", pkix.Name{CommonName: "node"}, "127.0.0.1"),
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + a.File(dir, "ca.pem", a.PEM),
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-	}
-	if protocol == "SSL" {
-		return append(lines, "ssl.client.auth=required", "super.users=User:CN=node")
-	}
-	return append(lines, "super.users=User:admin", "sasl.enabled.mechanisms=PLAIN",
-		"sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
-		"listener.name.plaintext.plain.sasl.jaas.config="+plainEntry, "listener.name.controller.plain.sasl.jaas.config="+plainEntry,
-		"listener.name.plaintext.plain.connections.max.reauth.ms=2000", "connection.failed.authentication.delay.ms=10")
-}
-
 // asNode is how a client connects that may do what nodes may.
 func asNode(a *testutil.Authority, protocol string) []kgo.Opt {
 	if protocol == "SSL" {
@@ -72,7 +53,7 @@ func TestSecuredCluster(t *testing.T) {
 	for _, protocol := range []string{"SSL", "SASL_SSL"} {
 		t.Run(protocol, func(t *testing.T) {
 			a := testutil.NewAuthority(t)
-			c := newEtcdCluster(t, 3, between(t, a, protocol)...)
+			c := newEtcdCluster(t, 3, clustertest.SecureBetweenNodes(t, a, protocol)...)
 			c.start(bothRoles, 1, 2, 3)
 			c.start("broker", 4)
 			c.AwaitBrokers(4)
@@ -101,7 +82,7 @@ func TestStoppedClusterChangesItsProtocol(t *testing.T) {
 	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newEtcdCluster(t, 2)
-	for _, c.Settings = range [][]string{nil, between(t, testutil.NewAuthority(t), "SASL_SSL"), nil} {
+	for _, c.Settings = range [][]string{nil, clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_SSL"), nil} {
 		c.start("controller", 1, 2)
 		c.StopAll()
 	}
@@ -187,7 +168,7 @@ func TestClusterIsSecuredWhileItRuns(t *testing.T) {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:CN=node;User:ANONYMOUS",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "listener.name.controller.ssl.client.auth=required",
 	}
-	for _, l := range between(t, a, "SSL") {
+	for _, l := range clustertest.SecureBetweenNodes(t, a, "SSL") {
 		if strings.HasPrefix(l, "ssl.keystore") || strings.HasPrefix(l, "ssl.truststore") {
 			secured = append(secured, l)
 		}
@@ -218,7 +199,7 @@ func TestClusterBeginsWithUsers(t *testing.T) {
 	for _, listener := range []string{"plaintext", "controller"} {
 		lines = append(lines, "listener.name."+listener+".scram-sha-512.sasl.jaas.config="+entry)
 	}
-	for _, l := range between(t, a, "SASL_SSL") {
+	for _, l := range clustertest.SecureBetweenNodes(t, a, "SASL_SSL") {
 		if !strings.Contains(l, "sasl.") {
 			lines = append(lines, l)
 		}
@@ -281,7 +262,7 @@ func TestControllerListenerChangesItsProtocol(t *testing.T) {
 	for _, change := range [][2]string{{"SSL", "SASL_SSL"}, {"PLAINTEXT", "SASL_PLAINTEXT"}, {"SASL_PLAINTEXT", "SASL_SSL"}, {"SASL_SSL", "SSL"}} {
 		t.Run(change[0]+" to "+change[1], func(t *testing.T) {
 			t.Parallel()
-			common := append(between(t, testutil.NewAuthority(t), "SASL_SSL"), "super.users=User:admin;User:ANONYMOUS")
+			common := append(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_SSL"), "super.users=User:admin;User:ANONYMOUS")
 			lines := func(protocol string, open bool) []string {
 				return append(slices.Clone(common), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:"+protocol, fmt.Sprint(node.AcceptPlaintext, "=", open))
 			}

@@ -25,7 +25,7 @@ import (
 func TestUsersDirSilencesTheAdviceToFormat(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		dir := t.TempDir()
-		v := clustertest.Values(t, "users.dir="+dir, "sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.name.users"+scramModule)
+		v := clustertest.Values(t, "users.dir="+dir, "sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.name.users"+clustertest.ScramModule)
 		l, err := secure.NewListener(v, "USERS", "SASL_PLAINTEXT", secure.Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -46,16 +46,16 @@ func TestUsersDirSilencesTheAdviceToFormat(t *testing.T) {
 func TestHTTPPortRequiresTLSAndLogins(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	n := startNode(t, node.Options{Store: memstore.New()}, append(between(t, a, "SASL_SSL"), "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs="+t.TempDir(),
+	n := startNode(t, node.Options{Store: memstore.New()}, append(clustertest.SecureBetweenNodes(t, a, "SASL_SSL"), "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs="+t.TempDir(),
 		"http.address=127.0.0.1:0", node.HTTPTLSRequired+"=true", node.MetricsLoginRequired+"=true", "create.acls=Allow User:alice Describe Cluster:LITERAL:kafka-cluster")...)
 	for path, want := range map[string]int{"/livez": 200, "/readyz": 200, "/metrics": 200, "/duties": 200, "/ui/": 403, "/ui/login": 403, "/follow": 403, "/metrics/kafka": 403} {
 		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder() // from another machine, without TLS
 		r.SetBasicAuth("admin", "admin-secret")
-		if n.Parts().Admin.ServeHTTP(w, r); w.Code != want {
+		if n.Admin.ServeHTTP(w, r); w.Code != want {
 			t.Errorf("%s over HTTP: %d", path, w.Code)
 		}
 		if r.TLS, w = new(tls.ConnectionState), httptest.NewRecorder(); want == http.StatusForbidden {
-			if n.Parts().Admin.ServeHTTP(w, r); w.Code == want {
+			if n.Admin.ServeHTTP(w, r); w.Code == want {
 				t.Errorf("%s over HTTPS: %d", path, w.Code)
 			}
 		}
@@ -96,14 +96,14 @@ func TestUnusableSecuritySettingsFailTheStart(t *testing.T) {
 // An operator who closes a listener must not be told that it is done while it stays open.
 func TestDynamicKeyWithAListenerInCapitalsIsRefused(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-		c := adminOn(securedNode(t, cluster, testutil.NewAuthority(t)), "INT")
+		c := clustertest.AdminOn(clustertest.StartSecured(t, cluster, testutil.NewAuthority(t)), "INT")
 		for _, change := range []struct {
 			config kadm.AlterConfig
 			taken  bool
 		}{
 			{kadm.AlterConfig{Name: "listener.name.BOTH.ssl.enabled.protocols", Value: new("TLSv1.3")}, false},
 			{kadm.AlterConfig{Name: "listener.name.INT.max.connections", Value: new("100")}, false},
-			{kadm.AlterConfig{Name: "listener.name.SASL.PLAIN.sasl.jaas.config", Value: new(strings.ReplaceAll(plainEntry, "admin-secret", "renewed"))}, false},
+			{kadm.AlterConfig{Name: "listener.name.SASL.PLAIN.sasl.jaas.config", Value: new(strings.ReplaceAll(clustertest.PlainEntry, "admin-secret", "renewed"))}, false},
 			// Scripts set a key to what it is, to have a store loaded again.
 			{kadm.AlterConfig{Name: "listener.name.BOTH.ssl.keystore.type", Value: new("PEM")}, true},
 			{kadm.AlterConfig{Name: "listener.name.BOTH.ssl.keystore.type", Op: kadm.DeleteConfig}, true},
@@ -139,7 +139,7 @@ func TestUnaskedCertificateTakesNoRightAway(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := testutil.NewAuthority(t)
-			cluster := newEtcdCluster(t, 1, append(append(between(t, a, "SSL"), "ssl.client.auth=none"), c.lines...)...)
+			cluster := newEtcdCluster(t, 1, append(append(clustertest.SecureBetweenNodes(t, a, "SSL"), "ssl.client.auth=none"), c.lines...)...)
 			cluster.start("controller", 1)
 			if got := reachesStore(t, a, cluster.Node(1), a.Store(t.TempDir(), "broker.pem", pkix.Name{CommonName: "broker"})); got != c.reaches {
 				t.Errorf("reaches the store: %v", got)
@@ -151,7 +151,7 @@ func TestUnaskedCertificateTakesNoRightAway(t *testing.T) {
 func TestUnaskedCertificateFollowsTheEntriesForAnonymous(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	c := newEtcdCluster(t, 1, append(between(t, a, "SSL"), "ssl.client.auth=none")...)
+	c := newEtcdCluster(t, 1, append(clustertest.SecureBetweenNodes(t, a, "SSL"), "ssl.client.auth=none")...)
 	c.start("controller", 1)
 	broker := a.Store(t.TempDir(), "broker.pem", pkix.Name{CommonName: "broker"})
 	for _, permission := range []metadata.ACLPermission{metadata.ACLAllow, metadata.ACLDeny} {

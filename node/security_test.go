@@ -31,41 +31,10 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
-const (
-	plainEntry = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret" ` +
-		`user_admin="admin-secret" user_alice="alice-secret" user_bob="bob-secret";`
-	scramEntry = `org.apache.kafka.common.security.scram.ScramLoginModule required;`
-)
-
-// securedNode runs a broker with a listener of each kind.
-func securedNode(t *testing.T, c *clustertest.Cluster, a *testutil.Authority, lines ...string) *clustertest.Node {
-	t.Helper()
-	return securedIn(t, c, t.TempDir(), a, lines...)
-}
-
 // securedIn does so with its key store in dir, as server.pem.
 func securedIn(t *testing.T, c *clustertest.Cluster, dir string, a *testutil.Authority, lines ...string) *clustertest.Node {
 	t.Helper()
-	return c.StandaloneWith(node.Options{}, securedLines(t, dir, a, lines...)...)
-}
-
-func securedLines(t *testing.T, dir string, a *testutil.Authority, lines ...string) []string {
-	t.Helper()
-	return append([]string{
-		"metadata.store=memory", "log.dirs=" + t.TempDir(),
-		"listeners=INT://127.0.0.1:0,TLS://127.0.0.1:0,SASL://127.0.0.1:0,BOTH://127.0.0.1:0",
-		"listener.security.protocol.map=INT:PLAINTEXT,TLS:SSL,SASL:SASL_PLAINTEXT,BOTH:SASL_SSL",
-		"inter.broker.listener.name=INT",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + a.Store(dir, "server.pem", pkix.Name{CommonName: "broker"}, "127.0.0.1", "localhost"),
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + a.File(dir, "ca.pem", a.PEM),
-		"listener.name.tls.ssl.client.auth=requested",
-		"listener.name.tls.ssl.principal.mapping.rules=RULE:^CN=(.*?),OU=Ops.*$/$1/L,DEFAULT",
-		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-		"listener.name.sasl.plain.sasl.jaas.config=" + plainEntry, "listener.name.both.plain.sasl.jaas.config=" + plainEntry,
-		"listener.name.sasl.scram-sha-256.sasl.jaas.config=" + scramEntry, "listener.name.both.scram-sha-256.sasl.jaas.config=" + scramEntry,
-		"listener.name.sasl.scram-sha-512.sasl.jaas.config=" + scramEntry, "listener.name.both.scram-sha-512.sasl.jaas.config=" + scramEntry,
-		"listener.name.sasl.plain.connections.max.reauth.ms=5000",
-	}, lines...)
+	return c.StandaloneWith(node.Options{}, clustertest.EachKindOfListener(t, dir, a, lines...)...)
 }
 
 // roundTrip writes a record to a listener and reads it back.
@@ -103,8 +72,8 @@ func roundTrip(t *testing.T, n *clustertest.Node, listener string, opts ...kgo.O
 func TestSecuredListeners(t *testing.T) {
 	t.Parallel()
 	a := testutil.NewAuthority(t)
-	n := securedNode(t, clustertest.OnThisMachine(t), a)
-	admin := adminOn(n, "INT")
+	n := clustertest.StartSecured(t, clustertest.OnThisMachine(t), a)
+	admin := clustertest.AdminOn(n, "INT")
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		if _, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "carol", Mechanism: m, Iterations: 4096, Password: "carol-secret"}}); err != nil {
 			t.Fatal(err)
@@ -157,10 +126,6 @@ func TestSecuredListeners(t *testing.T) {
 			}
 		})
 	}
-}
-
-func adminOn(n *clustertest.Node, listener string, opts ...kgo.Opt) *kadm.Client {
-	return kadm.NewClient(n.Client(append(opts, kgo.SeedBrokers(n.Addr(listener)))...))
 }
 
 // wire speaks with a listener byte for byte.
@@ -294,8 +259,8 @@ func (w *wire) outcome(req kmsg.Request) string {
 // with some refusals.
 func TestBytesBeforeAuthentication(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := securedNode(t, c, testutil.NewAuthority(t))
-		admin := adminOn(n, "INT")
+		n := clustertest.StartSecured(t, c, testutil.NewAuthority(t))
+		admin := clustertest.AdminOn(n, "INT")
 		if _, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "carol-secret"}}); err != nil {
 			t.Fatal(err)
 		}
@@ -434,7 +399,7 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	if third := serial(); third == second {
 		t.Error("after the bad ones a good certificate is not taken up")
 	}
-	if got := scrape(t, n)[`tls_renewals_total{listener="TLS",result="success"}`]; got != "2" {
+	if got := clustertest.Scrape(t, n)[`tls_renewals_total{listener="TLS",result="success"}`]; got != "2" {
 		t.Errorf("/metrics counts %q renewals, want 2", got)
 	}
 }

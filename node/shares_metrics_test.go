@@ -57,7 +57,7 @@ func TestShareMetrics(t *testing.T) {
 			`share_dead_letters_dropped_total`:            "0",
 			`share_dead_letter_write_failures_total`:      "0",
 		})
-		if asked := scrape(t, n)["share_acknowledge_requests_total"]; asked == "" || asked == "0" {
+		if asked := clustertest.Scrape(t, n)["share_acknowledge_requests_total"]; asked == "" || asked == "0" {
 			t.Errorf("%q ShareAcknowledge requests are counted", asked)
 		}
 	})

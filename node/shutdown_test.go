@@ -53,7 +53,7 @@ func TestControlledShutdown(t *testing.T) {
 func TestCloseCutsOffWhatDoesNotEnd(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		dir := t.TempDir()
-		n := c.StandaloneWith(node.Options{Store: memstore.New(), FS: realFiles}, "log.dirs="+dir)
+		n := c.StandaloneWith(node.Options{Store: memstore.New(), FS: clustertest.RealFiles}, "log.dirs="+dir)
 		conn := n.Dial(n.Addr(""))
 		defer conn.Close()
 		if _, err := conn.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 100, 0, 18}); err != nil {

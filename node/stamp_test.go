@@ -84,7 +84,7 @@ func TestLastLeaderReturnsWithAnotherDisk(t *testing.T) {
 			c.NodeSettings[3] = []string{"log.dirs=" + dir}
 			c.Adjust = func(id int32, o *node.Options) {
 				if id == 3 {
-					o.FS = realFiles
+					o.FS = clustertest.RealFiles
 				}
 			}
 			c.Start(3)

@@ -125,7 +125,7 @@ func checkStranger(t *testing.T, c *clustertest.Cluster, s stranger, clients, co
 		"listeners=" + clients + "://:9092,CONTROLLER://:9093", "advertised.listeners=" + clients + "://" + clustertest.IP(1) + ":9092",
 		"security.inter.broker.protocol=" + clients, "http.address=0.0.0.0:9644", "schema.registry.address=0.0.0.0:8081",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
-		"listener.name." + clients + ".plain.sasl.jaas.config=" + plainEntry, "listener.name.controller.plain.sasl.jaas.config=" + plainEntry,
+		"listener.name." + clients + ".plain.sasl.jaas.config=" + clustertest.PlainEntry, "listener.name.controller.plain.sasl.jaas.config=" + clustertest.PlainEntry,
 	})
 	if controller != unmapped {
 		settings = append(settings, "listener.security.protocol.map="+clients+":"+clients+",CONTROLLER:"+controller)

@@ -49,7 +49,7 @@ func connectTo(t *testing.T, n *clustertest.Node, opts ...kgo.Opt) *kgo.Client {
 
 func TestClientMetrics(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, node.Options{}, "log.dirs="+t.TempDir(), "metadata.store=memory", "http.address=127.0.0.1:0")
+	n := clustertest.OnThisMachine(t).StandaloneWith(node.Options{}, "log.dirs="+t.TempDir(), "metadata.store=memory", "http.address=127.0.0.1:0")
 	admin := connectTo(t, n, kgo.DisableClientMetrics())
 	subscribeMetrics(t, admin, "all", "metrics=*", "interval.ms=100", "match=client_id=shop.*")
 	c := connectTo(t, n, kgo.ClientID("shop-1"))
@@ -114,7 +114,7 @@ func TestCollector(t *testing.T) {
 		}
 	}))
 	defer collector.Close()
-	n := startNode(t, node.Options{}, "log.dirs="+t.TempDir(), "metadata.store=memory", "client.metrics.otlp.endpoint="+collector.URL)
+	n := clustertest.OnThisMachine(t).StandaloneWith(node.Options{}, "log.dirs="+t.TempDir(), "metadata.store=memory", "client.metrics.otlp.endpoint="+collector.URL)
 	c := connectTo(t, n, kgo.ClientID("shop-1"))
 	subscribeMetrics(t, c, "all", "metrics=org.apache.kafka.producer.", "interval.ms=100")
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {

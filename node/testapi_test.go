@@ -30,7 +30,7 @@ func startTested(t *testing.T, c *clustertest.Cluster) *tested {
 	t.Helper()
 	n := c.Standalone("http.address=127.0.0.1:0", "testing.enable=true",
 		"offsets.topic.num.partitions=1")
-	return &tested{newTranscript(t, n), n}
+	return &tested{clustertest.NewTranscript(t, n), n}
 }
 
 func (d *tested) fault(rule string) {
@@ -137,7 +137,7 @@ func TestFaultsOfConnections(t *testing.T) {
 		d.fault(`{"api":"Metadata","close":true}`)
 		d.fault(`{"api":"ListGroups","silent":true}`)
 		for what, req := range map[string]kmsg.Request{"closed": kmsg.NewPtrMetadataRequest(), "silent": kmsg.NewPtrListGroupsRequest()} {
-			s := newTranscript(t, d.node)
+			s := clustertest.NewTranscript(t, d.node)
 			frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("c")).AppendRequest(nil, req, 7)
 			if _, err := s.Conn.Write(frame); err != nil {
 				t.Fatal(err)

@@ -34,7 +34,7 @@ func answered[R any](t *testing.T, c *kgo.Client, req kmsg.Request) R {
 // The way of a delegation token, and who may do what with it.
 func TestDelegationTokens(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
-		n := securedNode(t, cluster, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret", "delegation.token.expiry.check.interval.ms=20")
+		n := clustertest.StartSecured(t, cluster, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret", "delegation.token.expiry.check.interval.ms=20")
 		user := func(name string) kgo.Opt {
 			return kgo.SASL(saslplain.Auth{User: name, Pass: name + "-secret"}.AsMechanism())
 		}
@@ -109,7 +109,7 @@ func TestDelegationTokens(t *testing.T) {
 // DESCRIBE on the token to see them.
 func TestTokensForOthers(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
-		n := securedNode(t, c, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret",
+		n := clustertest.StartSecured(t, c, testutil.NewAuthority(t), "delegation.token.secret.key=tokensecret",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 		bob := as(t, n, kgo.SASL(saslplain.Auth{User: "bob", Pass: "bob-secret"}.AsMechanism()))
 		grant := func(o metadata.ACLOperation, on metadata.ACLResourceType, name string) {

@@ -64,7 +64,7 @@ func (c *cutCluster) start(id int32) {
 		"unclean.recovery.timeout.ms=45000", // longer than eventually waits; the default would cost minutes of simulated heartbeats
 		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "controlled.shutdown.enable=false",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000") // so that no sweep hides a missed event
-	c.scribe[id] = newTranscript(c.t, n)
+	c.scribe[id] = clustertest.NewTranscript(c.t, n)
 }
 
 func (c *cutCluster) awaitLeaders() {
@@ -238,7 +238,7 @@ func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
 			c.end(true)
 			c.holds("a:0", "ccc")
 			c.stableOffset("42")
-			if committed, aborted := c.Node(partitionBroker).Parts().Reconciler.Repaired(); committed+aborted > 0 {
+			if committed, aborted := c.Node(partitionBroker).Reconciler.Repaired(); committed+aborted > 0 {
 				c.t.Errorf("%d commits and %d aborts", committed, aborted)
 			}
 		},
@@ -456,7 +456,7 @@ func TestCommitIsRepairedAfterManyLaterTransactions(t *testing.T) {
 func TestSweepAbortsAHangingTransaction(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		n := cluster.Standalone("offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "transaction.partition.verification.enable=false")
-		c := &cutCluster{t: t, scribe: map[int32]*transcript.Client{partitionBroker: newTranscript(t, n)}}
+		c := &cutCluster{t: t, scribe: map[int32]*transcript.Client{partitionBroker: clustertest.NewTranscript(t, n)}}
 		s := c.scribe[partitionBroker]
 		s.Topics("a")
 		live := s.Init(5, "live", 600_000, transcript.Nobody)

@@ -82,10 +82,6 @@ func at2(lines []string, i int) string {
 	return "(nothing)"
 }
 
-func newTranscript(t *testing.T, n *clustertest.Node) *transcript.Client {
-	return &transcript.Client{T: t, Conn: n.Dial(n.Addr(""))}
-}
-
 func setUpTransactions(s *transcript.Client) {
 	s.T.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -344,7 +340,7 @@ func (x *txnNodes) start() (*clustertest.Node, *transcript.Client) {
 	x.t.Helper()
 	n := x.cluster.StandaloneWith(node.Options{Store: x.store, FS: x.fs}, "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1")
 	n.AwaitLoaded()
-	return n, newTranscript(x.t, n)
+	return n, clustertest.NewTranscript(x.t, n)
 }
 
 // A transaction goes on over a restart of its broker, on which everything it
@@ -396,7 +392,7 @@ func TestMarkersAfterRestart(t *testing.T) {
 			p := s.Init(5, id, 60000, transcript.Nobody)
 			s.Produce(12, &id, p, 0, true, "a:0", "a:1")
 			s.CommitOffset(5, id, p, "g", -1, "a:0")
-			n.Parts().Markers.Close()
+			n.Markers.Close()
 			s.End(5, id, p, commit)
 			n.Stop()
 
@@ -472,7 +468,7 @@ func TestMarkersForTheCoordinatorsOwnTopic(t *testing.T) {
 func TestTransactionTimeout(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Standalone("transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1")
-		s := newTranscript(t, n)
+		s := clustertest.NewTranscript(t, n)
 		s.Topics("a")
 		id := "x"
 		p := s.Init(5, id, 50, transcript.Nobody)
@@ -522,7 +518,7 @@ func TestFollowerDescribesProducers(t *testing.T) {
 		req := kmsg.NewPtrDescribeProducersRequest()
 		req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 		for broker, n := range c.Nodes() {
-			p := newTranscript(t, n).Ask(req, 0).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0]
+			p := clustertest.NewTranscript(t, n).Ask(req, 0).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0]
 			if p.ErrorCode != 0 || len(p.ActiveProducers) != 1 {
 				t.Errorf("broker %d: %s, %d producers", broker, transcript.ErrName(p.ErrorCode), len(p.ActiveProducers))
 			}

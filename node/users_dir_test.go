@@ -63,7 +63,7 @@ func TestUsersDir(t *testing.T) {
 		o, lines := node.Options{Store: memstore.New()}, []string{
 			"log.dirs=" + t.TempDir(), "users.dir=" + dir, "listeners=PLAINTEXT://127.0.0.1:0,SASL://127.0.0.1:0",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
-			"listener.name.sasl.scram-sha-256.sasl.jaas.config=" + scramEntry, "listener.name.sasl.scram-sha-512.sasl.jaas.config=" + scramEntry,
+			"listener.name.sasl.scram-sha-256.sasl.jaas.config=" + clustertest.ScramEntry, "listener.name.sasl.scram-sha-512.sasl.jaas.config=" + clustertest.ScramEntry,
 		}
 		id := func(user string) metadata.ScramID {
 			return metadata.ScramID{User: user, Mechanism: metadata.ScramSHA256}
@@ -101,8 +101,8 @@ func TestUsersDir(t *testing.T) {
 
 		// Neither a folder that is gone nor the folder of a controller that stands by deletes anybody.
 		removed := t.TempDir()
-		gone, goneErr := users.OpenDir(removed, n.ID(), n.Controller, n.Parts().Log)
-		standby, standbyErr := users.OpenDir(t.TempDir(), n.ID()+1, n.Controller, n.Parts().Log)
+		gone, goneErr := users.OpenDir(removed, n.ID(), n.Controller, n.Log)
+		standby, standbyErr := users.OpenDir(t.TempDir(), n.ID()+1, n.Controller, n.Log)
 		if err := errors.Join(goneErr, standbyErr, os.Remove(removed)); err != nil {
 			t.Fatal(err)
 		}

@@ -324,7 +324,7 @@ func TestValidationNamesTheApplications(t *testing.T) {
 		c.Node(1).AwaitPage("/ui/topics/watched/validation", ">billing<", ">shop<", "Reported", "Accepted in doubt", "/&lt;b&gt; violates type")
 		c.AwaitLine("SCHEMA_VALIDATION_REPORTED.*billing")
 
-		found := c.Node(1).Parts().Doctor.Diagnose(t.Context(), auth.Requester{}).Findings()
+		found := c.Node(1).Doctor().Diagnose(t.Context(), auth.Requester{}).Findings()
 		found = slices.DeleteFunc(found, func(f diagnosis.Finding) bool { return f.Scope != diagnosis.OfApplications })
 		want := [][]string{
 			{"warning shop", "would reject (topic watched)", "2 records on broker 2", "/<b> violates type"},

@@ -55,7 +55,7 @@ func TestValuesOfClientsAreText(t *testing.T) {
 	t.Setenv("GREGOR_TEST_SECRET", "geheim")
 	synctest.Test(t, func(t *testing.T) { // clustertest.Run is parallel, which t.Setenv forbids
 		n := clustertest.New(t, clustertest.Options{}).StandaloneWith(node.Options{}, "metadata.store=memory", "log.dirs="+t.TempDir())
-		c := adminOn(n, "")
+		c := clustertest.AdminOn(n, "")
 		reference := "${env:GREGOR_TEST_SECRET}"
 		if _, err := c.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: reference, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "x"}}); err != nil {
 			t.Fatal(err)
@@ -91,7 +91,7 @@ func TestRightsComeBeforeValues(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		g := startGuarded(t, cluster)
 		bad := "no number"
-		c := adminOn(g.node, "")
+		c := clustertest.AdminOn(g.node, "")
 		brokers, err := c.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: &bad}}, 1)
 		if err != nil {
 			t.Fatal(err)

@@ -15,13 +15,13 @@ import (
 	"github.com/gregor-broker/gregor/replication/tier/object"
 )
 
-func (c *cluster) deleteTopic(topic string) {
+func (c *backupCluster) deleteTopic(topic string) {
 	_, err := kadm.NewClient(c.client()).DeleteTopic(c.deadline(), topic)
-	must(c.t, err)
+	check(c.t, err)
 	c.nextPoint()
 }
 
-func (c *cluster) wantUndeleteRefused(request, hint string) {
+func (c *backupCluster) wantUndeleteRefused(request, hint string) {
 	c.t.Helper()
 	if _, err := c.admin(1, http.MethodPost, "/tier/undelete", request); err == nil || !strings.Contains(err.Error(), hint) {
 		c.t.Errorf("%s: %v, want %q", request, err, hint)
@@ -29,7 +29,7 @@ func (c *cluster) wantUndeleteRefused(request, hint string) {
 }
 
 func TestAnUndeleteSaysWhatItBringsBackAndPassesOver(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 3, 3)
 		c.CreateTopic("scratch", 1, 3, "remote.log.copy.disable=true")
@@ -64,7 +64,7 @@ func TestAnUndeleteSaysWhatItBringsBackAndPassesOver(t *testing.T) {
 }
 
 func TestARestoreOnNewBrokersKeepsTheReplicationFactor(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 3, 3, "min.insync.replicas=3")
 		c.writeSegments("orders")
@@ -89,13 +89,13 @@ func TestARestoreOnNewBrokersKeepsTheReplicationFactor(t *testing.T) {
 
 // The operator finds out about the lost object only after the restore, and restores again on the same disks.
 func TestTheIntactRecordsOfADamagedTopicComeBack(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 1, 3)
 		var lost []string
 		for _, value := range []string{"a", "lost", "b"} {
 			before := c.objects()
-			must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr())
+			check(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr())
 			if c.nextPoint(); value == "lost" {
 				lost = slices.DeleteFunc(c.objects(), func(name string) bool { return slices.Contains(before, name) || !strings.Contains(name, "/bundles/") })
 			}
@@ -103,7 +103,7 @@ func TestTheIntactRecordsOfADamagedTopicComeBack(t *testing.T) {
 		point := c.nextPoint()
 		c.StopAll()
 		for _, name := range lost {
-			must(t, c.bucket.Delete(t.Context(), name))
+			check(t, c.bucket.Delete(t.Context(), name))
 		}
 		c = c.lostAndRestored(point)
 		c.wantUndeleteRefused(fmt.Sprintf(`{"topic":"orders","as":"copy","point":%q}`, point), "--skip-missing")
@@ -140,7 +140,7 @@ func TestTheIntactRecordsOfADamagedTopicComeBack(t *testing.T) {
 }
 
 func TestConsumersReadAcrossTheLostObjectsOfATieredTopic(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("cold", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
 		var lost []string
@@ -156,7 +156,7 @@ func TestConsumersReadAcrossTheLostObjectsOfATieredTopic(t *testing.T) {
 		name := c.nextPoint()
 		c.StopAll()
 		for _, path := range lost {
-			must(t, c.bucket.Delete(t.Context(), path))
+			check(t, c.bucket.Delete(t.Context(), path))
 		}
 		wantIntact := func(lines []string) {
 			t.Helper()
@@ -174,7 +174,7 @@ func TestConsumersReadAcrossTheLostObjectsOfATieredTopic(t *testing.T) {
 		c = newCluster(t, c.bucket)
 		point := c.named(name)
 		lines, err := point.SkipMissing(t.Context(), c.bucket, []string{"cold"})
-		must(t, err)
+		check(t, err)
 		c.restorePoint(point, node.TakeBucketOver, nil)
 		c.start()
 		wantIntact(lines)

@@ -35,7 +35,7 @@ func fetchUpTo(version int16) kgo.Opt {
 	return kgo.MaxVersions(versions)
 }
 
-func (c *cluster) fetchJobs(version int16, offset int64) (f fetched) {
+func (c *backupCluster) fetchJobs(version int16, offset int64) (f fetched) {
 	cl := c.client(fetchUpTo(version))
 	defer cl.Close()
 	asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
@@ -59,7 +59,7 @@ func (c *cluster) fetchJobs(version int16, offset int64) (f fetched) {
 }
 
 // wantByRecords reads batches of one record as a client that advances only by records, until a response has none.
-func (c *cluster) wantByRecords(version int16, want []int64) {
+func (c *backupCluster) wantByRecords(version int16, want []int64) {
 	c.t.Helper()
 	var got []int64
 	var last fetched
@@ -92,16 +92,16 @@ func (c *cluster) wantByRecords(version int16, want []int64) {
 func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
 	tiered := []string{"remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100"}
 	for name, s := range map[string]struct {
-		bringBack func(*cluster, string) *cluster
+		bringBack func(*backupCluster, string) *backupCluster
 		configs   []string
 	}{
-		"restore":          {(*cluster).lostAndRestored, nil},
-		"undelete":         {(*cluster).deletedAndUndeleted, nil},
-		"restore, tiered":  {(*cluster).lostAndRestored, tiered},
-		"undelete, tiered": {(*cluster).deletedAndUndeleted, tiered},
+		"restore":          {(*backupCluster).lostAndRestored, nil},
+		"undelete":         {(*backupCluster).deletedAndUndeleted, nil},
+		"restore, tiered":  {(*backupCluster).lostAndRestored, tiered},
+		"undelete, tiered": {(*backupCluster).deletedAndUndeleted, tiered},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCluster(t, func(t *testing.T, c *cluster) {
+			withBackups(t, func(t *testing.T, c *backupCluster) {
 				c.start()
 				c.CreateTopic("jobs", 1, 3, s.configs...)
 				offsets := []int64{c.write("jobs"), c.write("jobs")} // each from an idempotent producer of its own
@@ -120,7 +120,7 @@ func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
 }
 
 func TestAnIdleRestoredPartitionKeepsNoLargeBatchOut(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		topics := []string{"a", "b", "c", "d"} // so that two have the same leader
 		for _, topic := range topics {

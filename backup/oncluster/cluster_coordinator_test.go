@@ -15,22 +15,22 @@ import (
 )
 
 // wantNewestEnd checks the end of the partition t-0 in the restore point that a restore would take now.
-func (c *cluster) wantNewestEnd(want int64) {
+func (c *backupCluster) wantNewestEnd(want int64) {
 	c.t.Helper()
 	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
-	must(c.t, err)
+	check(c.t, err)
 	if got := p.Contents("t"); len(got) != 1 || got[0].End != want {
 		c.t.Errorf("the restore point has %+v, want the end %d", got, want)
 	}
 }
 
-func (c *cluster) produceOne() {
+func (c *backupCluster) produceOne() {
 	c.t.Helper()
-	must(c.t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr())
+	check(c.t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr())
 }
 
 func TestACommandAndAnOrderlyStopWriteARestorePoint(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.Settings = append(c.Settings, "remote.backup.interval.ms=86400000")
 		c.start()
 		c.CreateTopic("t", 1, 3)
@@ -48,7 +48,7 @@ func TestACommandAndAnOrderlyStopWriteARestorePoint(t *testing.T) {
 }
 
 func TestARestoredClusterContinuesTheBackupWithoutTheSetting(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3, "segment.ms=100")
 		c.writeSegments("t")
@@ -65,7 +65,7 @@ func TestARestoredClusterContinuesTheBackupWithoutTheSetting(t *testing.T) {
 }
 
 func TestAnotherBrokerReplacesACoordinatorThatHasNoBucket(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.awaitPoint("the first restore point", func(map[string]backup.Content) bool { return true })
 		c.Stop(1)

@@ -20,17 +20,17 @@ func TestBundlesAndObjectsShareTheUploadLimit(t *testing.T) {
 		fmt.Sprint("remote.log.manager.copy.max.bytes.per.second=", bytesPerSecond),
 	}}, func(t *testing.T, c *clustertest.Cluster) {
 		began := time.Now()
-		u := &cluster{c, t, bucket}
+		u := &backupCluster{c, t, bucket}
 		u.CreateTopic("t", 1, 1)
 		producer := u.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for range records {
-			must(t, producer.ProduceSync(u.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, recordBytes)}).FirstErr())
+			check(t, producer.ProduceSync(u.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, recordBytes)}).FirstErr())
 		}
 		for stored := int64(0); stored < records*recordBytes*3/2; {
 			time.Sleep(5 * time.Second) // simulated time between two samples
 			stored = 0
 			for o, err := range remote.All(t.Context(), bucket, "", "") {
-				must(t, err)
+				check(t, err)
 				stored += o.Size
 			}
 			took, behind := time.Since(began), c.Image().Backup().Behind

@@ -14,13 +14,13 @@ import (
 
 // move is a cluster with the backed-up topic "jobs" and the tiered topic "cold", and a copy of its bucket that lacks their newest objects.
 type move struct {
-	*cluster
+	*backupCluster
 	target *remote.Memory
 	url    string
 }
 
-func (c *cluster) beginMove(name string) *move {
-	t, m := c.t, &move{cluster: c}
+func (c *backupCluster) beginMove(name string) *move {
+	t, m := c.t, &move{backupCluster: c}
 	m.start()
 	m.CreateTopic("jobs", 1, 3, "segment.ms=100")
 	m.CreateTopic("cold", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
@@ -56,8 +56,8 @@ func (m *move) copyObjects(part string) {
 	for _, name := range m.objects() {
 		if strings.Contains(name, part) {
 			data, err := remote.ReadAll(m.t.Context(), m.bucket, name, 1<<20)
-			must(m.t, err)
-			must(m.t, m.target.Put(m.t.Context(), name, remote.Bytes(data), int64(len(data))))
+			check(m.t, err)
+			check(m.t, m.target.Put(m.t.Context(), name, remote.Bytes(data), int64(len(data))))
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (m *move) key(topic string) *metadata.Tier { return m.Image().Tier(m.Image(
 func (m *move) wantNoLoss(series int64) {
 	m.t.Helper()
 	metrics, err := m.admin(1, http.MethodGet, "/metrics", "")
-	if must(m.t, err); m.key("jobs").Series != series || m.key("cold").LostEnd > 0 || !strings.Contains(metrics, "\ngregor_backup_partitions_damaged 0") {
+	if check(m.t, err); m.key("jobs").Series != series || m.key("cold").LostEnd > 0 || !strings.Contains(metrics, "\ngregor_backup_partitions_damaged 0") {
 		m.t.Errorf("a loss was reported; the keys are %+v and %+v", m.key("jobs"), m.key("cold"))
 	}
 }
@@ -82,7 +82,7 @@ func (m *move) wantRestored(records int64) {
 }
 
 // wantOfTier calls a route, and expects an error with a text, or success if the text is empty.
-func (c *cluster) wantOfTier(route, failure string) {
+func (c *backupCluster) wantOfTier(route, failure string) {
 	c.t.Helper()
 	if _, err := c.admin(2, http.MethodPost, "/tier/"+route, ""); (err == nil) != (failure == "") || err != nil && !strings.Contains(err.Error(), failure) {
 		c.t.Fatalf("%s: got %v, want %q", route, err, failure)
@@ -90,7 +90,7 @@ func (c *cluster) wantOfTier(route, failure string) {
 }
 
 func TestAnUnfinishedCopyOfTheBucketHasLostNothing(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("unfinished-copy")
 		series := m.key("jobs").Series
 		m.restart(1, 2, 3)
@@ -104,7 +104,7 @@ func TestAnUnfinishedCopyOfTheBucketHasLostNothing(t *testing.T) {
 }
 
 func TestAPauseKeepsBothBucketsEqual(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("paused-copy")
 		series := m.key("jobs").Series
 		m.wantOfTier("pause", "")
@@ -128,7 +128,7 @@ func TestAPauseKeepsBothBucketsEqual(t *testing.T) {
 }
 
 func TestAPauseDoesNotEndInAnUnfinishedCopy(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("forgotten-copy")
 		m.wantOfTier("pause", "")
 		m.restart(1, 2, 3)
@@ -142,7 +142,7 @@ func TestAPauseDoesNotEndInAnUnfinishedCopy(t *testing.T) {
 }
 
 func TestADrillTakesNoUsedBucketForANewOne(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.nextPoint()
 		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)

@@ -16,14 +16,14 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
-func (c *cluster) operation(name timeleft.Name) *timeleft.Operation {
+func (c *backupCluster) operation(name timeleft.Name) *timeleft.Operation {
 	var running timeleft.Operations
 	c.Get(1, timeleft.Path, &running)
 	return running.Find(name)
 }
 
 // awaitEstimate waits until an operation has a time left.
-func (c *cluster) awaitEstimate(name timeleft.Name) {
+func (c *backupCluster) awaitEstimate(name timeleft.Name) {
 	c.t.Helper()
 	clustertest.Within(c.t, 10*time.Minute, "the time left", func() error {
 		if o := c.operation(name); o == nil || o.SecondsLeft <= 0 || o.BytesDone <= 0 {
@@ -34,11 +34,11 @@ func (c *cluster) awaitEstimate(name timeleft.Name) {
 }
 
 // beginBackupOf writes records of 0.9 MB to broker 1, and then turns the backup on in one broker.
-func (c *cluster) beginBackupOf(records int, broker int32) {
+func (c *backupCluster) beginBackupOf(records int, broker int32) {
 	c.CreateTopicOn("t", [][]int32{{1}})
 	producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range records {
-		must(c.t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
+		check(c.t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
 	}
 	c.Stop(broker)
 	c.Start(broker, "remote.backup.enable=true")
@@ -50,16 +50,16 @@ func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 2, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "log.segment.bytes=4000000", "remote.log.manager.copy.max.bytes.per.second=500000",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
-		c := &cluster{inner, t, bucket}
+		c := &backupCluster{inner, t, bucket}
 		c.beginBackupOf(160, 2) // two objects and a little more
 		c.CreateTopicOn("quiet", [][]int32{{2}})
 		c.Produce("quiet", "a")
 		name := timeleft.Name{Kind: timeleft.Backup}
 		c.awaitEstimate(name)
 		text, err := c.admin(1, http.MethodPost, "/tier/backup", "")
-		must(t, err)
+		check(t, err)
 		var written backup.Written
-		if must(t, json.Unmarshal([]byte(text), &written)); written.Uploads == nil {
+		if check(t, json.Unmarshal([]byte(text), &written)); written.Uploads == nil {
 			t.Errorf("gregor tier backup gets %s", text)
 		}
 		c.Node(1).AwaitPage("/doctor", "older state of 1 partition", "The brokers have uploaded", " left")
@@ -73,7 +73,7 @@ func TestAFirstRestorePointShowsTheTimeLeft(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "remote.log.manager.copy.max.bytes.per.second=500000",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
-		c := &cluster{inner, t, bucket}
+		c := &backupCluster{inner, t, bucket}
 		c.beginBackupOf(40, 1)
 		c.awaitEstimate(timeleft.Name{Kind: timeleft.Backup})
 		c.Node(1).AwaitPage("/doctor", "is not complete yet", "of 36 MB")
@@ -86,13 +86,13 @@ func TestAnUndeleteShowsTheTimeLeft(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "remote.backup.enable=true",
 	}}, func(t *testing.T, inner *clustertest.Cluster) {
-		c := &cluster{inner, t, memory}
+		c := &backupCluster{inner, t, memory}
 		c.CreateTopic("t", 1, 1)
 		producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for range 96 { // bundles
-			must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 10_000)}).FirstErr())
+			check(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: make([]byte, 10_000)}).FirstErr())
 			_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
-			must(t, err)
+			check(t, err)
 		}
 		bucket.SetLatency(3 * time.Second)
 		var undeleting sync.WaitGroup

@@ -17,28 +17,28 @@ import (
 )
 
 // writeSegments writes three records, whose timestamps make each begin a segment if segment.ms is short.
-func (c *cluster) writeSegments(topic string) {
+func (c *backupCluster) writeSegments(topic string) {
 	c.t.Helper()
 	cl := c.client()
 	for _, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, 0} {
-		must(c.t, cl.ProduceSync(c.deadline(), &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().Add(-age)}).FirstErr())
+		check(c.t, cl.ProduceSync(c.deadline(), &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().Add(-age)}).FirstErr())
 	}
 }
 
-func (c *cluster) wantFirstOffsets(topic string, count int64) {
+func (c *backupCluster) wantFirstOffsets(topic string, count int64) {
 	c.t.Helper()
 	reader, ctx := c.client(kgo.ConsumeTopics(topic)), c.deadline()
 	defer reader.Close()
 	for next := range count {
 		fetches := reader.PollRecords(ctx, 1)
-		if must(c.t, fetches.Err()); fetches.Records()[0].Offset != next {
+		if check(c.t, fetches.Err()); fetches.Records()[0].Offset != next {
 			c.t.Fatalf("%s has the offset %d in the place of %d", topic, fetches.Records()[0].Offset, next)
 		}
 	}
 }
 
 func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3, "segment.ms=100")
 		c.writeSegments("t")
@@ -48,11 +48,11 @@ func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
 		c.awaitPoint("the objects", copied)
 		c.StopAll()
 		for _, name := range c.objects() {
-			must(t, c.bucket.Delete(t.Context(), name))
+			check(t, c.bucket.Delete(t.Context(), name))
 		}
 		c.start()
 		_, err := c.admin(2, http.MethodPost, "/tier/take-over?new-bucket=true", "")
-		must(t, err)
+		check(t, err)
 		c.awaitPoint("the new objects", copied)
 		c.StopAll()
 		restoredFrom(t, c.bucket, node.DrillFromBucket).wantFirstOffsets("t", 3)
@@ -60,15 +60,15 @@ func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
 }
 
 func TestReadinessNamesPartitionsThatCannotBeRestored(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
-		must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}).FirstErr())
+		check(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}).FirstErr())
 		c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
 		c.StopAll()
 		for _, name := range c.objects() {
 			if strings.Contains(name, "/bundles/") {
-				must(t, c.bucket.Delete(t.Context(), name))
+				check(t, c.bucket.Delete(t.Context(), name))
 			}
 		}
 		c = restoredFrom(t, c.bucket, node.DrillFromBucket)
@@ -85,24 +85,24 @@ func TestReadinessNamesPartitionsThatCannotBeRestored(t *testing.T) {
 }
 
 // acceptShared accepts the records of "jobs" as a member of a share group up to a value, and returns their values.
-func (c *cluster) acceptShared(last string) (values []string) {
+func (c *backupCluster) acceptShared(last string) (values []string) {
 	c.t.Helper()
 	member, ctx := c.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs")), c.deadline()
 	defer member.Close()
 	for !slices.Contains(values, last) {
 		records := member.PollFetches(ctx).Records() // the client itself tries again after an error of a partition
-		must(c.t, ctx.Err())
+		check(c.t, ctx.Err())
 		for _, r := range records {
 			values = append(values, string(r.Value))
 			r.Ack(kgo.AckAccept)
 		}
-		must(c.t, member.FlushAcks(ctx))
+		check(c.t, member.FlushAcks(ctx))
 	}
 	return values
 }
 
 // awaitNoShareLag waits until the share coordinator has stored that the group has finished with all records.
-func (c *cluster) awaitNoShareLag() {
+func (c *backupCluster) awaitNoShareLag() {
 	c.t.Helper()
 	cl, req := c.client(), kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}
@@ -115,22 +115,22 @@ func (c *cluster) awaitNoShareLag() {
 	})
 }
 
-func (c *cluster) writeJob(value string) int64 {
+func (c *backupCluster) writeJob(value string) int64 {
 	r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs", Value: []byte(value)}).First()
-	must(c.t, err)
+	check(c.t, err)
 	return r.Offset
 }
 
 // shareOneOfTwoJobs leaves the share group behind the record "done", and before the record "waiting".
-func (c *cluster) shareOneOfTwoJobs() {
+func (c *backupCluster) shareOneOfTwoJobs() {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}
 	resp, err := req.RequestWith(c.deadline(), c.client())
-	must(c.t, err)
-	must(c.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	check(c.t, err)
+	check(c.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 	c.writeJob("done")
 	c.acceptShared("done")
 	c.awaitNoShareLag()
@@ -139,7 +139,7 @@ func (c *cluster) shareOneOfTwoJobs() {
 }
 
 func TestAShareGroupContinuesAcrossTheGapOfARestore(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
 		c.shareOneOfTwoJobs()

@@ -22,10 +22,10 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
-const password = "made-up-password"
+const backupPassword = "made-up-password"
 
 // wantLeftOut waits for a restore point that names some secrets, and wants it to lack their texts.
-func (c *cluster) wantLeftOut(want backup.Secrets, texts ...string) {
+func (c *backupCluster) wantLeftOut(want backup.Secrets, texts ...string) {
 	c.t.Helper()
 	var point *node.RestorePoint
 	c.Eventually("a restore point names the secrets", func() (err error) {
@@ -45,40 +45,40 @@ func (c *cluster) wantLeftOut(want backup.Secrets, texts ...string) {
 }
 
 func TestARestoredListenerWorksWithoutItsDynamicKey(t *testing.T) {
-	withCluster(t, func(t *testing.T, first *cluster) {
+	withBackups(t, func(t *testing.T, first *backupCluster) {
 		const prefix = "listener.name.ssl.ssl."
 		authority, err := certify.New()
-		must(t, err)
+		check(t, err)
 		issue := func() (key, cert string) {
 			k, c, err := authority.Issue(pkix.Name{CommonName: "broker"}, clustertest.IP(1))
-			must(t, err)
+			check(t, err)
 			return string(k), string(c)
 		}
 		staticKey, staticCert := issue()
 		dynamicKey, dynamicCert := issue()
-		withSSL := func(c *cluster) *cluster {
+		withSSL := func(c *backupCluster) *backupCluster {
 			c.Settings = append(c.Settings, fmt.Sprintf("listeners=PLAINTEXT://%s:9092,SSL://%[1]s:9093", clustertest.IP(1)),
 				"ssl.keystore.type=PEM", "ssl.keystore.key="+staticKey, "ssl.keystore.certificate.chain="+staticCert,
 				"offsets.topic.replication.factor=1")
 			return c
 		}
-		set := func(c *cluster, settings map[string]string) {
+		set := func(c *backupCluster, settings map[string]string) {
 			var changes []kadm.AlterConfig
 			for name, value := range settings {
 				changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 			}
 			results, err := kadm.NewClient(c.client()).AlterBrokerConfigs(c.deadline(), changes, 1)
-			must(t, err)
-			must(t, results[0].Err)
+			check(t, err)
+			check(t, results[0].Err)
 		}
-		awaitCertificate := func(c *cluster, key, cert string) {
+		awaitCertificate := func(c *backupCluster, key, cert string) {
 			want, err := tls.X509KeyPair([]byte(cert), []byte(key))
-			must(t, err)
+			check(t, err)
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(authority.PEM)
 			c.Eventually("the listener shows the certificate and asks for one", func() error {
 				conn, err := c.Network.Host(clustertest.ClientIP).DialContext(t.Context(), "tcp", clustertest.IP(1)+":9093")
-				must(t, err)
+				check(t, err)
 				defer conn.Close()
 				asked := false
 				client := tls.Client(conn, &tls.Config{
@@ -98,11 +98,11 @@ func TestARestoredListenerWorksWithoutItsDynamicKey(t *testing.T) {
 		old := withSSL(first)
 		old.Start(1)
 		set(old, map[string]string{
-			prefix + "keystore.key": dynamicKey, prefix + "keystore.certificate.chain": dynamicCert, "plugin.credentials": password,
+			prefix + "keystore.key": dynamicKey, prefix + "keystore.certificate.chain": dynamicCert, "plugin.credentials": backupPassword,
 			prefix + "truststore.type": "PEM", prefix + "truststore.certificates": string(authority.PEM), prefix + "client.auth": "required",
 		})
 		awaitCertificate(old, dynamicKey, dynamicCert)
-		old.wantLeftOut(backup.Secrets{Broker: "1", Keys: []string{prefix + "keystore.key", "plugin.credentials"}}, password, strings.Split(dynamicKey, "\n")[2])
+		old.wantLeftOut(backup.Secrets{Broker: "1", Keys: []string{prefix + "keystore.key", "plugin.credentials"}}, backupPassword, strings.Split(dynamicKey, "\n")[2])
 		old.Kill(1)
 
 		restored := withSSL(newCluster(t, first.bucket))
@@ -116,19 +116,19 @@ func TestARestoredListenerWorksWithoutItsDynamicKey(t *testing.T) {
 
 // If the source is lost too, nobody can give the link its password again.
 func TestARestoredLinkWithoutItsPasswordCanCutOver(t *testing.T) {
-	withCluster(t, func(t *testing.T, old *cluster) {
+	withBackups(t, func(t *testing.T, old *backupCluster) {
 		old.Start(1)
 		link, err := json.Marshal(map[string]any{
 			"v": 1, "name": "old", "id": "link", "servers": []string{clustertest.IP(99) + ":9092"}, "cluster": "source",
 			"groups": metadata.GroupsNone, "state": metadata.LinkShadow, "properties": map[string]string{
 				"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-				"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="` + password + `";`,
+				"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="` + backupPassword + `";`,
 			},
 		})
-		must(t, err)
+		check(t, err)
 		_, err = old.Store.Txn(t.Context(), metadata.Txn{Then: []metadata.Op{{Key: "follow/old", Value: link}}})
-		must(t, err)
-		old.wantLeftOut(backup.Secrets{Link: "old", Keys: []string{"sasl.jaas.config"}}, password)
+		check(t, err)
+		old.wantLeftOut(backup.Secrets{Link: "old", Keys: []string{"sasl.jaas.config"}}, backupPassword)
 		old.Kill(1)
 
 		restored := newCluster(t, old.bucket)

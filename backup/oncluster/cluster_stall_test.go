@@ -16,12 +16,12 @@ import (
 
 // Each of two topics has a log directory to itself. No client reads, so only the backup can notice that a read hangs.
 func TestAHungLogDirectoryStopsNoBackupOfAnother(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.Start(1, "log.dirs=/a,/b")
 		client := c.client()
 		for _, topic := range []string{"hung", "healthy"} {
 			_, err := kadm.NewClient(client).CreateTopic(c.deadline(), 1, 1, nil, topic)
-			must(t, err)
+			check(t, err)
 		}
 		repaired := make(chan struct{})
 		c.Disk(1).SetRule(func(op vfs.Op) *vfs.Fault {
@@ -42,11 +42,11 @@ func TestAHungLogDirectoryStopsNoBackupOfAnother(t *testing.T) {
 		func() {
 			defer close(repaired)
 			for _, topic := range []string{"hung", "healthy"} {
-				must(t, client.ProduceSync(c.deadline(), &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr())
+				check(t, client.ProduceSync(c.deadline(), &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr())
 			}
 			awaitBackup("healthy")
 			_, err := c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"healthy","as":"copy","at":"2999-01-01T00:00:00Z"}`)
-			if must(t, err); len(c.readAll("copy", 1)) != 1 {
+			if check(t, err); len(c.readAll("copy", 1)) != 1 {
 				t.Error("the undeleted topic lacks its record")
 			}
 		}()
@@ -56,16 +56,16 @@ func TestAHungLogDirectoryStopsNoBackupOfAnother(t *testing.T) {
 
 // No client writes to the disk of broker 3, so only the undelete can notice that it hangs.
 func TestAnUndeleteLeavesOutADiskThatOnlyItFindsHung(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		client := c.client()
 		c.Eventually("the topic", func() error {
 			_, err := kadm.NewClient(client).CreateTopic(c.deadline(), 1, 3, nil, "orders")
 			return err
 		})
-		must(t, client.ProduceSync(c.deadline(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
+		check(t, client.ProduceSync(c.deadline(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
 		_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
-		must(t, err)
+		check(t, err)
 		repaired := make(chan struct{})
 		defer close(repaired)
 		c.Disk(3).SetRule(func(op vfs.Op) *vfs.Fault {
@@ -75,7 +75,7 @@ func TestAnUndeleteLeavesOutADiskThatOnlyItFindsHung(t *testing.T) {
 			return nil
 		})
 		_, err = c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"orders","as":"copy","at":"2999-01-01T00:00:00Z"}`)
-		if must(t, err); len(c.readAll("copy", 1)) != 1 {
+		if check(t, err); len(c.readAll("copy", 1)) != 1 {
 			t.Error("the undeleted topic lacks its record")
 		}
 	})

@@ -15,10 +15,10 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
-func (c *cluster) write(topic string) int64 {
+func (c *backupCluster) write(topic string) int64 {
 	c.t.Helper()
 	r, err := c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: topic}).First()
-	must(c.t, err)
+	check(c.t, err)
 	return r.Offset
 }
 
@@ -28,7 +28,7 @@ func TestTheLogsThatSurvivedKeepTheirRecords(t *testing.T) {
 	t.Parallel()
 	for _, survivors := range [][]int32{{3}, {1, 2, 3}} {
 		t.Run(fmt.Sprint(survivors), func(t *testing.T) {
-			withCluster(t, func(t *testing.T, old *cluster) {
+			withBackups(t, func(t *testing.T, old *backupCluster) {
 				old.start()
 				leftOut := []string{"remote.log.copy.disable=true"}
 				records := map[string]int64{"jobs": 2, "logs": 2, "idle": 1}
@@ -72,12 +72,12 @@ func TestTheLogsThatSurvivedKeepTheirRecords(t *testing.T) {
 }
 
 func TestAGroupThatHasReadATieredTopicHasNoLag(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
 		producer := c.client(kgo.TransactionalID("jobs"))
-		must(t, producer.BeginTransaction())
-		must(t, errors.Join(producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr(), producer.EndTransaction(c.deadline(), kgo.TryCommit)))
+		check(t, producer.BeginTransaction())
+		check(t, errors.Join(producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr(), producer.EndTransaction(c.deadline(), kgo.TryCommit)))
 		c.commit("done", 1, 0)
 		c.commit("behind", 0, 0)
 		c.awaitCopy("jobs", 2)
@@ -92,7 +92,7 @@ func TestAGroupThatHasReadATieredTopicHasNoLag(t *testing.T) {
 }
 
 // awaitCopy waits until the objects of a topic's first partition end at an offset.
-func (c *cluster) awaitCopy(topic string, end int64) {
+func (c *backupCluster) awaitCopy(topic string, end int64) {
 	c.Eventually("the copy of "+topic, func() error {
 		if key := c.Image().Tier(c.Image().Topic(topic).ID, 0); key == nil || key.End != end {
 			return fmt.Errorf("the key is %+v", key)
@@ -102,15 +102,15 @@ func (c *cluster) awaitCopy(topic string, end int64) {
 }
 
 // withStampingCluster is withCluster with nodes that stamp their disks, which they do not with metadata in memory.
-func withStampingCluster(t *testing.T, test func(*testing.T, *cluster)) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+func withStampingCluster(t *testing.T, test func(*testing.T, *backupCluster)) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.Settings = append(c.Settings, "metadata.store=etcd")
 		test(t, c)
 	})
 }
 
 // restoredAgain restores the newest restore point on the disks of a stopped cluster.
-func (c *cluster) restoredAgain() *cluster {
+func (c *backupCluster) restoredAgain() *backupCluster {
 	again := newCluster(c.t, c.bucket)
 	for id := range int32(3) {
 		again.TakeDisk(id+1, c.Cluster)
@@ -121,7 +121,7 @@ func (c *cluster) restoredAgain() *cluster {
 
 // Broker 3 is down while the topics "jobs" and "gone" are deleted, and "jobs" is created again with fewer partitions.
 func TestTheDeletedTopicsOfAnOutdatedDiskStayDeleted(t *testing.T) {
-	withStampingCluster(t, func(t *testing.T, old *cluster) {
+	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 3, 3)
 		old.CreateTopic("gone", 1, 3)
@@ -154,7 +154,7 @@ func TestTheDeletedTopicsOfAnOutdatedDiskStayDeleted(t *testing.T) {
 }
 
 func TestTopicsThatAreNewerThanTheRestorePointSurvive(t *testing.T) {
-	withStampingCluster(t, func(t *testing.T, old *cluster) {
+	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 3, 3) // the brokers build more logs of this topic than its successor has
 		old.nextPoint()
@@ -177,7 +177,7 @@ func TestTopicsThatAreNewerThanTheRestorePointSurvive(t *testing.T) {
 
 // The cluster goes back to a restore point whose bundle is lost. The operator resumes deletion, puts the bundle back, and restores again.
 func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "unclean.leader.election.enable=true")
 		c.write("jobs")
@@ -193,15 +193,15 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 			return err != nil || !strings.Contains(name, "/bundles/")
 		})
 		for _, name := range bundles {
-			must(t, c.bucket.Delete(t.Context(), name))
+			check(t, c.bucket.Delete(t.Context(), name))
 		}
 
 		c = c.lostAndRestored(point)
 		resumed, err := kadm.NewClient(c.client()).AlterBrokerConfigs(c.deadline(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.deletion.paused"}})
-		must(t, err)
-		must(t, resumed[0].Err)
+		check(t, err)
+		check(t, resumed[0].Err)
 		_, err = kadm.NewClient(c.client()).ElectLeaders(c.deadline(), kadm.ElectLiveReplica, nil) // names no partition
-		must(t, err)
+		check(t, err)
 		resumedAt := c.Image().Backup().Number
 		c.Eventually("more restore points", func() error {
 			if state := c.Image().Backup(); state.CheckFrom <= max(resumedAt, state.OwnFrom)+2 {
@@ -215,8 +215,8 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 		c.StopAll()
 		for _, name := range bundles {
 			data, err := remote.ReadAll(t.Context(), whole, name, 1<<20)
-			must(t, err)
-			must(t, c.bucket.Put(t.Context(), name, remote.Bytes(data), int64(len(data))))
+			check(t, err)
+			check(t, c.bucket.Put(t.Context(), name, remote.Bytes(data), int64(len(data))))
 		}
 		c = c.restoredAgain()
 		c.wantFirstOffsets("jobs", 1)
@@ -227,7 +227,7 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 }
 
 func TestASecondRestoreSetsTheDeletedTopicsOfTheFirstAside(t *testing.T) {
-	withStampingCluster(t, func(t *testing.T, old *cluster) {
+	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 1, 3)
 		early := old.nextPoint()

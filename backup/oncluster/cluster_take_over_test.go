@@ -17,32 +17,32 @@ import (
 )
 
 // backUpRecords writes records to a topic of one partition, and waits for a restore point in which that ends at an offset.
-func (c *cluster) backUpRecords(topic string, count int, end int64) {
+func (c *backupCluster) backUpRecords(topic string, count int, end int64) {
 	c.t.Helper()
 	cl := c.client()
 	for range count {
-		must(c.t, cl.ProduceSync(c.deadline(), &kgo.Record{Topic: topic}).FirstErr())
+		check(c.t, cl.ProduceSync(c.deadline(), &kgo.Record{Topic: topic}).FirstErr())
 	}
 	c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents[topic+"-0"].End == end })
 }
 
-func (c *cluster) newestPoint() string {
+func (c *backupCluster) newestPoint() string {
 	c.t.Helper()
 	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
-	must(c.t, err)
+	check(c.t, err)
 	return p.Name
 }
 
-func (c *cluster) wantOfTakeOver(query, pattern string) {
+func (c *backupCluster) wantOfTakeOver(query, pattern string) {
 	c.t.Helper()
 	text, err := c.admin(2, http.MethodPost, "/tier/take-over?"+query, "")
-	if must(c.t, err); !regexp.MustCompile(pattern).MatchString(text) {
+	if check(c.t, err); !regexp.MustCompile(pattern).MatchString(text) {
 		c.t.Errorf("got %q, want %q", text, pattern)
 	}
 }
 
 func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("same", 1, 3)
 		c.CreateTopic("longer", 1, 3)
@@ -61,7 +61,7 @@ func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
 }
 
 func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
 		c.backUpRecords("t", 1, 1)
@@ -72,7 +72,7 @@ func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
 		empty := newCluster(t, c.bucket)
 		for n := int32(1); n <= 3; n++ {
 			_, err := node.Format(empty.Disk(n), empty.Config(n), id, false)
-			must(t, err)
+			check(t, err)
 		}
 		empty.start()
 		empty.CreateTopic("t", 1, 3)
@@ -87,7 +87,7 @@ func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
 }
 
 func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
 		c.backUpRecords("t", 1, 1)
@@ -97,7 +97,7 @@ func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
 		newest := c.Image().Backup().Newest
 		for _, name := range c.objects() {
 			if _, point, _ := strings.Cut(name, "/points/"); point >= newest {
-				must(t, c.bucket.Delete(t.Context(), name))
+				check(t, c.bucket.Delete(t.Context(), name))
 			}
 		}
 		c.start()
@@ -113,13 +113,13 @@ func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
 }
 
 func TestADrillThatIsInUseWarnsThatItHasNoBackup(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })
 		c.StopAll()
 		drill := restoredFrom(t, c.bucket, node.DrillFromBucket)
 		_, err := kadm.NewClient(drill.client()).AlterBrokerConfigs(drill.deadline(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.deletion.paused"}})
-		must(t, err)
+		check(t, err)
 		c.Eventually("a ready node with a warning", func() error {
 			text, err := drill.admin(2, http.MethodGet, "/readyz?verbose", "")
 			if err == nil && !strings.Contains(text, "this cluster is a drill") {

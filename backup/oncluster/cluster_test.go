@@ -24,15 +24,15 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
-func must(t testing.TB, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// settings let restore points, copies and retention follow each other quickly.
-var settings = []string{
+// backupSettings let restore points, copies and retention follow each other quickly.
+var backupSettings = []string{
 	"remote.backup.enable=true", "remote.backup.interval.ms=200", "remote.backup.hold.ms=30000",
 	"remote.log.manager.task.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
 	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
@@ -40,50 +40,50 @@ var settings = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 }
 
-// cluster is three brokers that back up to a bucket.
-type cluster struct {
+// backupCluster is three brokers that back up to a bucket.
+type backupCluster struct {
 	*clustertest.Cluster
 	t      *testing.T
 	bucket *remote.Memory
 }
 
-// withCluster runs a test with an empty bucket, and a cluster whose nodes do not run yet.
-func withCluster(t *testing.T, test func(*testing.T, *cluster)) {
+// withBackups runs a test with an empty bucket, and a cluster whose nodes do not run yet.
+func withBackups(t *testing.T, test func(*testing.T, *backupCluster)) {
 	bucket := remote.NewMemory()
-	clustertest.Run(t, clustertest.Options{Settings: settings, Bucket: bucket}, func(t *testing.T, c *clustertest.Cluster) { test(t, &cluster{c, t, bucket}) })
+	clustertest.Run(t, clustertest.Options{Settings: backupSettings, Bucket: bucket}, func(t *testing.T, c *clustertest.Cluster) { test(t, &backupCluster{c, t, bucket}) })
 }
 
 // newCluster returns another cluster with empty disks, whose nodes do not run yet.
-func newCluster(t *testing.T, bucket *remote.Memory) *cluster {
-	return &cluster{clustertest.New(t, clustertest.Options{Settings: settings, Bucket: bucket}), t, bucket}
+func newCluster(t *testing.T, bucket *remote.Memory) *backupCluster {
+	return &backupCluster{clustertest.New(t, clustertest.Options{Settings: backupSettings, Bucket: bucket}), t, bucket}
 }
 
-func (c *cluster) start() {
+func (c *backupCluster) start() {
 	c.t.Helper()
 	c.StartTogether([]int32{1, 2, 3})
 }
 
-func (c *cluster) deadline() context.Context {
+func (c *backupCluster) deadline() context.Context {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	c.t.Cleanup(cancel)
 	return ctx
 }
 
-func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
+func (c *backupCluster) options(more ...kgo.Opt) []kgo.Opt {
 	return c.ClientOptions(append(more, kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000),
 		kgo.UnknownTopicRetries(-1))...) // Brokers learn of a new topic one after the other.
 }
 
-func (c *cluster) client(more ...kgo.Opt) *kgo.Client {
+func (c *backupCluster) client(more ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(c.options(more...)...)
-	must(c.t, err)
+	check(c.t, err)
 	c.t.Cleanup(cl.Close)
 	return cl
 }
 
 // awaitPoint waits until a restore would take a restore point that has no partition behind and meets a condition.
-func (c *cluster) awaitPoint(what string, met func(contents map[string]backup.Content) bool) {
+func (c *backupCluster) awaitPoint(what string, met func(contents map[string]backup.Content) bool) {
 	c.t.Helper()
 	c.Eventually(what, func() error {
 		p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
@@ -102,43 +102,43 @@ func (c *cluster) awaitPoint(what string, met func(contents map[string]backup.Co
 }
 
 // restoredFrom restores a copy of the bucket on new directories, and starts that cluster.
-func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *cluster {
+func restoredFrom(t *testing.T, bucket *remote.Memory, claim node.BucketClaim) *backupCluster {
 	c := newCluster(t, bucket)
 	c.restore(claim)
 	return c
 }
 
-func (c *cluster) restore(claim node.BucketClaim) {
+func (c *backupCluster) restore(claim node.BucketClaim) {
 	c.restoreMetadata(claim)
 	c.start()
 }
 
-func (c *cluster) restoreMetadata(claim node.BucketClaim) {
+func (c *backupCluster) restoreMetadata(claim node.BucketClaim) {
 	p, err := node.ChooseRestorePoint(c.t.Context(), c.bucket, "", time.Time{})
-	must(c.t, err)
+	check(c.t, err)
 	c.restorePoint(p, claim, nil)
 }
 
 // restorePoint does what node.RestoreFromPoint does. That writes the same keys to etcd, which needs the real clock.
-func (c *cluster) restorePoint(p *node.RestorePoint, claim node.BucketClaim, brokers []int32) {
+func (c *backupCluster) restorePoint(p *node.RestorePoint, claim node.BucketClaim, brokers []int32) {
 	s, source, err := p.Restoration(claim, time.Now())
-	must(c.t, err)
+	check(c.t, err)
 	_, ops, err := metadata.RestorationFrom(source, s.KVs, s.Revision, append(brokers, 1)[0], brokers, time.Now())
-	must(c.t, err)
+	check(c.t, err)
 	for _, txn := range metadata.Batches(ops, c.Store.Limits(), metadata.Unformed()) {
 		_, err := c.Store.Txn(c.t.Context(), txn)
-		must(c.t, err)
+		check(c.t, err)
 	}
 }
 
 // admin calls an admin route of a node from the node's own machine.
-func (c *cluster) admin(id int32, method, path, body string) (string, error) {
+func (c *backupCluster) admin(id int32, method, path, body string) (string, error) {
 	return c.web(id, method, "http://"+c.Node(id).HTTPAddr()+path, body)
 }
 
-func (c *cluster) web(from int32, method, url, body string) (text string, _ error) {
+func (c *backupCluster) web(from int32, method, url, body string) (text string, _ error) {
 	req, err := http.NewRequestWithContext(c.t.Context(), method, url, strings.NewReader(body))
-	must(c.t, err)
+	check(c.t, err)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.Node(from).HTTP().Do(req)
 	if err != nil {
@@ -154,25 +154,25 @@ func (c *cluster) web(from int32, method, url, body string) (text string, _ erro
 
 // pipe copies "in" to "out" in transactions, and writes the newest value for each of ten keys to "table". It returns when done
 // says so after a transaction. A transaction that aborts is repeated.
-func (c *cluster) pipe(done func(copied []*kgo.Record) bool) {
+func (c *backupCluster) pipe(done func(copied []*kgo.Record) bool) {
 	c.t.Helper()
 	s, err := kgo.NewGroupTransactSession(c.options(kgo.TransactionalID("pipe"), kgo.ConsumerGroup("pipe"), kgo.InstanceID("pipe"),
 		kgo.ConsumeTopics("in"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
-	must(c.t, err)
+	check(c.t, err)
 	defer s.Close()
 	// This aborts a transaction that was open at the restore point. The group's offsets would otherwise wait for its timeout.
 	_, _, err = s.Client().ProducerID(c.deadline())
-	must(c.t, err)
+	check(c.t, err)
 	for ctx, transactions := c.deadline(), 1; ; transactions++ {
 		records := s.PollRecords(ctx, 10).Records()
-		must(c.t, errors.Join(ctx.Err(), s.Begin()))
+		check(c.t, errors.Join(ctx.Err(), s.Begin()))
 		var out []*kgo.Record
 		for _, r := range records {
 			out = append(out, &kgo.Record{Topic: "out", Key: r.Value, Value: r.Value}, &kgo.Record{Topic: "table", Key: r.Value[len(r.Value)-1:], Value: r.Value})
 		}
 		commit := s.ProduceSync(ctx, out...).FirstErr() == nil && transactions%7 != 0
 		committed, err := s.End(ctx, kgo.TransactionEndTry(commit))
-		must(c.t, err)
+		check(c.t, err)
 		if committed && done(records) {
 			return
 		}
@@ -180,17 +180,17 @@ func (c *cluster) pipe(done func(copied []*kgo.Record) bool) {
 }
 
 // readAll returns the committed records of a topic. It writes a last record to each partition, and reads up to that one.
-func (c *cluster) readAll(topic string, partitions int32) (records []*kgo.Record) {
+func (c *backupCluster) readAll(topic string, partitions int32) (records []*kgo.Record) {
 	c.t.Helper()
 	ctx := c.deadline()
 	cl := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer cl.Close()
 	for n := range partitions {
-		must(c.t, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: n, Key: []byte("end"), Value: []byte("end")}).FirstErr())
+		check(c.t, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: n, Key: []byte("end"), Value: []byte("end")}).FirstErr())
 	}
 	for ended := int32(0); ended < partitions; {
 		fetches := cl.PollFetches(ctx)
-		must(c.t, fetches.Err())
+		check(c.t, fetches.Err())
 		for _, r := range fetches.Records() {
 			if string(r.Key) != "end" {
 				records = append(records, r)
@@ -202,10 +202,10 @@ func (c *cluster) readAll(topic string, partitions int32) (records []*kgo.Record
 	return records
 }
 
-const schema = `{"schema":"\"string\""}`
+const backupSchema = `{"schema":"\"string\""}`
 
 // fill creates the topics, an ACL, a schema and the offset of a group, and writes the numbers below count to "in".
-func (c *cluster) fill(count int) {
+func (c *backupCluster) fill(count int) {
 	t, ctx := c.t, c.deadline()
 	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(cl)
@@ -216,20 +216,20 @@ func (c *cluster) fill(count int) {
 	for n := range count {
 		records = append(records, &kgo.Record{Topic: "in", Value: []byte(strconv.Itoa(n))})
 	}
-	must(t, cl.ProduceSync(ctx, records...).FirstErr())
+	check(t, cl.ProduceSync(ctx, records...).FirstErr())
 	acls, err := admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:reader").Topics("out").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
-	must(t, err)
-	must(t, acls[0].Err)
+	check(t, err)
+	check(t, acls[0].Err)
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("in", 0, 7, -1)
 	c.Eventually("commit an offset", func() error { return admin.CommitAllOffsets(ctx, "idle", offsets) })
 	c.Eventually("register a schema", func() error {
-		_, err := c.web(1, http.MethodPost, c.Node(1).SchemaRegistryURL()+"/subjects/out-value/versions", schema)
+		_, err := c.web(1, http.MethodPost, c.Node(1).SchemaRegistryURL()+"/subjects/out-value/versions", backupSchema)
 		return err
 	})
 }
 
-func (c *cluster) wantFilled() {
+func (c *backupCluster) wantFilled() {
 	t, ctx := c.t, c.deadline()
 	admin := kadm.NewClient(c.client())
 	acls, err := admin.DescribeACLs(ctx, kadm.NewACLs().Allow("User:reader").AllowHosts().Topics("out").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
@@ -255,13 +255,13 @@ func (c *cluster) wantFilled() {
 }
 
 func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		count := testutil.Size(400, 20_000)
 		c.start()
 		c.fill(count)
 		// An old first record makes the next write seal a segment, which is then copied, however fast the pipe is.
 		old := &kgo.Record{Topic: "table", Key: []byte("0"), Value: []byte("old"), Timestamp: time.Now().Add(-time.Minute)}
-		must(t, c.client().ProduceSync(c.deadline(), old).FirstErr())
+		check(t, c.client().ProduceSync(c.deadline(), old).FirstErr())
 
 		// The copy of the bucket is all that is left of the cluster. The pipe is in a transaction while most restore points are taken.
 		copied := 0
@@ -304,7 +304,7 @@ func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
 }
 
 func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		ctx := c.deadline()
 		c.CreateTopic("cold", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
@@ -323,23 +323,23 @@ func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
 			t.Errorf("the restored topic has %d records", len(got))
 		}
 		_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "cold")
-		must(t, err)
+		check(t, err)
 		c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["cold-0"].Topic == "" })
 		_, err = c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"cold"}`)
-		must(t, err)
+		check(t, err)
 		// The undeleted topic may have the last record of the first reading, so this one stops by count.
 		c.wantFirstOffsets("cold", 3)
 	})
 }
 
 func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.fill(10)
 		ctx := c.deadline()
 		open := c.client(kgo.TransactionalID("open"))
-		must(t, open.BeginTransaction())
-		must(t, open.ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("uncommitted")}).FirstErr())
+		check(t, open.BeginTransaction())
+		check(t, open.ProduceSync(ctx, &kgo.Record{Topic: "in", Value: []byte("uncommitted")}).FirstErr())
 		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 11 })
 		undelete := func(body string) error {
 			_, err := c.admin(1, http.MethodPost, "/tier/undelete", body)
@@ -353,10 +353,10 @@ func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 				t.Errorf("%s: %v, want %q", body, err, want)
 			}
 		}
-		must(t, undelete(`{"topic":"in","as":"copy","at":"2999-01-01T00:00:00Z"}`))
+		check(t, undelete(`{"topic":"in","as":"copy","at":"2999-01-01T00:00:00Z"}`))
 
 		_, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "in")
-		must(t, err)
+		check(t, err)
 		c.awaitPoint("the deletion", func(contents map[string]backup.Content) bool { return contents["in-0"].Topic == "" })
 		c.Eventually("undelete, once this broker knows of the deletion", func() error { return undelete(`{"topic":"in"}`) })
 		for _, topic := range []string{"in", "copy"} {
@@ -370,16 +370,16 @@ func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
 	})
 }
 
-func (c *cluster) objects() (names []string) {
+func (c *backupCluster) objects() (names []string) {
 	for o, err := range remote.All(c.t.Context(), c.bucket, "", "") {
-		must(c.t, err)
+		check(c.t, err)
 		names = append(names, o.Name)
 	}
 	return names
 }
 
 func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.fill(10)
 		c.awaitPoint("the records", func(contents map[string]backup.Content) bool { return contents["in-0"].End == 10 })
@@ -397,7 +397,7 @@ func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
 			t.Errorf("the drill changed the bucket from %q to %q", before, after)
 		}
 		_, err := drill.admin(3, http.MethodPost, "/tier/take-over", "")
-		must(t, err)
+		check(t, err)
 		drill.awaitPoint("the drill's records", func(contents map[string]backup.Content) bool { return contents["in-0"].End > 1_000_000 })
 		drill.Eventually("the age of the backup", func() error {
 			text, err := drill.admin(2, http.MethodGet, "/metrics", "")

@@ -21,15 +21,15 @@ import (
 
 // The producer's first batch for the new topic has the same sequence number as its batch among the undeleted records.
 func TestARunningProducerLosesNoRecordInAnUndeletedTopic(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
 		producer := c.client()
-		must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: []byte("old")}).FirstErr())
+		check(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t", Value: []byte("old")}).FirstErr())
 		c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["t-0"].End == 1 })
 		_, err := c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"t","as":"copy","at":"2999-01-01T00:00:00Z"}`)
-		must(t, err)
-		must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "copy", Value: []byte("new")}).FirstErr())
+		check(t, err)
+		check(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "copy", Value: []byte("new")}).FirstErr())
 		if got := c.readAll("copy", 1); len(got) != 2 {
 			t.Errorf("the topic has %d records", len(got))
 		}
@@ -38,7 +38,7 @@ func TestARunningProducerLosesNoRecordInAnUndeletedTopic(t *testing.T) {
 
 // Partition 1 cannot take its commit marker, because too few replicas are in sync.
 func TestAnUndeleteCompletesACommit(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.Topics = []kmsg.CreateTopicsRequestTopic{{
@@ -47,12 +47,12 @@ func TestAnUndeleteCompletesACommit(t *testing.T) {
 			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}, {Partition: 1, Replicas: []int32{1, 3}}},
 		}}
 		_, err := create.RequestWith(c.deadline(), c.client())
-		must(t, err)
+		check(t, err)
 		producer := c.client(kgo.TransactionalID("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		must(t, producer.BeginTransaction())
-		must(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1}).FirstErr())
+		check(t, producer.BeginTransaction())
+		check(t, producer.ProduceSync(c.deadline(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1}).FirstErr())
 		c.Stop(3)
-		must(t, producer.EndTransaction(c.deadline(), kgo.TryCommit))
+		check(t, producer.EndTransaction(c.deadline(), kgo.TryCommit))
 		c.awaitPoint("one marker", func(contents map[string]backup.Content) bool {
 			return contents["t-0"].End == 2 && contents["t-1"].End == 1
 		})
@@ -66,20 +66,20 @@ func TestAnUndeleteCompletesACommit(t *testing.T) {
 }
 
 func TestAnUndeletedTopicBringsItsOffsets(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
 		c.Produce("jobs", "read", "unread")
 		admin := kadm.NewClient(c.client())
 		for group, at := range map[string]int64{"behind": 1, "finished": 2, "running": 1} {
-			must(t, admin.CommitAllOffsets(c.deadline(), group, kadm.Offsets{"jobs": {0: {Topic: "jobs", At: at, LeaderEpoch: -1, Metadata: group}}}))
+			check(t, admin.CommitAllOffsets(c.deadline(), group, kadm.Offsets{"jobs": {0: {Topic: "jobs", At: at, LeaderEpoch: -1, Metadata: group}}}))
 		}
 		point := c.nextPoint()
 		if done := c.undelete(`{"topic":"jobs","as":"copy","point":"` + point + `"}`); done.Groups != 0 {
 			t.Errorf("the copy of a topic that exists has the offsets of %d groups", done.Groups)
 		}
 		_, err := admin.DeleteTopic(c.deadline(), "jobs")
-		must(t, err)
+		check(t, err)
 		for _, n := range c.Nodes() { // franz-go would remember the old topic's id
 			n.Await("the deletion", func(img *metadata.Image) bool { return img.Topic("jobs") == nil })
 		}
@@ -104,7 +104,7 @@ func TestAnUndeletedTopicBringsItsOffsets(t *testing.T) {
 }
 
 func TestAShareGroupContinuesInAnUndeletedTopic(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
 		c.shareOneOfTwoJobs()
@@ -117,7 +117,7 @@ func TestAShareGroupContinuesInAnUndeletedTopic(t *testing.T) {
 }
 
 func TestAnUndeletedTopicKeepsItsEarlierGaps(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
 		for range 2 {
@@ -131,14 +131,14 @@ func TestAnUndeletedTopicKeepsItsEarlierGaps(t *testing.T) {
 }
 
 func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.Settings = append(c.Settings, "remote.backup.interval.ms=86400000")
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
 		c.writeSegments("jobs")
 		c.awaitCopy("jobs", 3)
 		_, err := c.admin(1, http.MethodPost, "/tier/backup", "")
-		must(t, err)
+		check(t, err)
 		c.deletedAndUndeleted(c.Image().Backup().Newest)
 		if c.named(c.Image().Backup().Newest).Image().Topic("jobs").ID != c.Image().Topic("jobs").ID {
 			t.Error("no restore point has the undeleted topic")
@@ -146,21 +146,21 @@ func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("jobs", 0, 1, -1)
 		deleted, err := kadm.NewClient(c.client()).DeleteRecords(c.deadline(), offsets)
-		must(t, errors.Join(err, deleted.Error()))
+		check(t, errors.Join(err, deleted.Error()))
 		c.awaitPoint("the log start", func(contents map[string]backup.Content) bool { return contents["jobs-0"].Start == 1 })
 	})
 }
 
 func TestRestoresKeepInvalidRecordsAndTheValidation(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		valid := string(decode.Join(int32(c.register("Job")), []byte("x")))
 		c.CreateTopic("jobs", 1, 3, "value.schema.subjects=Job")
 		c.Produce("jobs", "from before")
 		_, err := kadm.NewClient(c.client()).AlterTopicConfigs(c.deadline(), []kadm.AlterConfig{{Name: "value.schema.validation", Value: new("record")}}, "jobs")
-		must(t, err)
+		check(t, err)
 		want := []string{"from before"}
-		for _, restore := range []func(*cluster, string) *cluster{(*cluster).deletedAndUndeleted, (*cluster).lostAndRestored} {
+		for _, restore := range []func(*backupCluster, string) *backupCluster{(*backupCluster).deletedAndUndeleted, (*backupCluster).lostAndRestored} {
 			c = restore(c, c.nextPoint())
 			if err := c.Node(1).TryProduce("jobs", []string{valid, "text"}); !errors.Is(err, kerr.InvalidRecord) {
 				t.Errorf("an invalid record after the restore: %v", err)
@@ -172,7 +172,7 @@ func TestRestoresKeepInvalidRecordsAndTheValidation(t *testing.T) {
 }
 
 func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		url, withdraw := remote.Publish("undelete-replication", remote.NewMemory())
 		defer withdraw()
 		c.Settings = append(c.Settings, "broker.rack=a", "bucket.replication.url="+url)
@@ -192,15 +192,15 @@ func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
 
 // The local log begins with the gap. A link or a consumer that has read the gap's batch must not be told of a truncation.
 func TestAnUndeletedTieredTopicKnowsItsEpochs(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "remote.storage.enable=true", "local.retention.ms=100")
-		must(t, c.client(kgo.DisableIdempotentWrite()).ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr())
+		check(t, c.client(kgo.DisableIdempotentWrite()).ProduceSync(c.deadline(), &kgo.Record{Topic: "jobs"}).FirstErr())
 		c.awaitCopy("jobs", 1)
 		time.Sleep(time.Minute) // for the local retention
 		admin := kadm.NewClient(c.client())
 		_, err := admin.AlterTopicConfigs(c.deadline(), []kadm.AlterConfig{{Name: "local.retention.ms", Value: new("21600000")}}, "jobs")
-		must(t, err)
+		check(t, err)
 		c.deletedAndUndeleted(c.nextPoint())
 		ofGap := c.Image().Topic("jobs").Partitions[0].LeaderEpoch - 1
 		for _, epoch := range []int32{0, ofGap} {
@@ -213,17 +213,17 @@ func TestAnUndeletedTieredTopicKnowsItsEpochs(t *testing.T) {
 }
 
 func TestAnUndeleteTellsOfOtherACLs(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("hr.pay", 1, 3)
 		readers := kadm.NewACLs().Topics("hr.").ResourcePatternType(kadm.ACLPatternPrefixed).Allow("User:hr").Operations(kadm.OpRead)
 		_, err := kadm.NewClient(c.client()).CreateACLs(c.deadline(), readers)
-		must(t, err)
-		must(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "hr.pay", Value: []byte("secret")}).FirstErr())
+		check(t, err)
+		check(t, c.client().ProduceSync(c.deadline(), &kgo.Record{Topic: "hr.pay", Value: []byte("secret")}).FirstErr())
 		c.awaitPoint("the record", func(contents map[string]backup.Content) bool { return contents["hr.pay-0"].End == 1 })
 		for name, other := range map[string]bool{"hr.copy": false, "copy": true} {
 			got, err := c.admin(1, http.MethodPost, "/tier/undelete", `{"topic":"hr.pay","as":"`+name+`","at":"2999-01-01T00:00:00Z"}`)
-			if must(t, err); strings.Contains(got, "otherAcls") != other {
+			if check(t, err); strings.Contains(got, "otherAcls") != other {
 				t.Errorf("%s: %s", name, got)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnUndeletedRecordWaitsForTheRestOfItsDelay(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
+	withBackups(t, func(t *testing.T, c *backupCluster) {
 		const delay = 10 * time.Second
 		c.start()
 		c.CreateTopic("t", 1, 3, "delivery.delay.ms=10000")

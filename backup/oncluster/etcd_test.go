@@ -25,22 +25,22 @@ import (
 
 // etcdNode is one node on the real clock, for the commands that read and write the files of the embedded etcd.
 type etcdNode struct {
-	cluster
+	backupCluster
 	dir    string
 	config *config.Values
 }
 
 func newEtcdNode(t *testing.T) *etcdNode {
 	l, err := testutil.ListenKept()
-	must(t, err)
+	check(t, err)
 	port := l.Addr().(*net.TCPAddr).Port
-	must(t, l.Close())
-	n := &etcdNode{dir: t.TempDir(), cluster: cluster{clustertest.OnThisMachine(t), t, remote.NewMemory()}}
+	check(t, l.Close())
+	n := &etcdNode{dir: t.TempDir(), backupCluster: backupCluster{clustertest.OnThisMachine(t), t, remote.NewMemory()}}
 	flaky := flakystore.New(t, n.bucket)
 	flaky.SetLatency(0)
 	url, withdraw := remote.Publish(fmt.Sprint("backup-", port), flaky)
 	t.Cleanup(withdraw)
-	n.config = clustertest.Values(t, append(slices.Clone(settings),
+	n.config = clustertest.Values(t, append(slices.Clone(backupSettings),
 		"node.id=1", "process.roles=broker,controller", fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:", port),
 		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", port), "log.dirs="+n.dir, "remote.storage.url="+url,
 		"http.address=", "schema.registry.address=", "log.dir.min.free.bytes=0", "log.dir.high.percent=100", "log.initial.task.delay.ms=0",
@@ -48,7 +48,7 @@ func newEtcdNode(t *testing.T) *etcdNode {
 	return n
 }
 
-func (n *etcdNode) start() { must(n.t, n.Launch(node.Options{Config: n.config, Log: n.Logger(1)})) }
+func (n *etcdNode) start() { check(n.t, n.Launch(node.Options{Config: n.config, Log: n.Logger(1)})) }
 
 func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
 	t.Parallel()
@@ -59,15 +59,15 @@ func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
 	c.awaitPoint("the topic", func(contents map[string]backup.Content) bool { return contents["altered-0"].Topic != "" })
 	c.Await("the metadata names the restore point", func(img *metadata.Image) bool { return img.Backup().Newest != "" })
 	s, _, err := node.ReadMetadata(ctx, c.config)
-	must(t, err)
+	check(t, err)
 	var text strings.Builder
 	file := filepath.Join(t.TempDir(), "metadata.backup")
-	must(t, s.Write(&text))
-	must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+	check(t, s.Write(&text))
+	check(t, os.WriteFile(file, []byte(text.String()), 0o600))
 
 	altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("100")}}, "altered")
-	must(t, err)
-	must(t, altered[0].Err)
+	check(t, err)
+	check(t, altered[0].Err)
 	c.CreateTopic("created", 1, 1, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
 	topics := []string{"altered", "created"}
 	for _, topic := range topics {
@@ -89,7 +89,7 @@ func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
 		t.Errorf("a restore with the wrong bucket: %v", err)
 	}
 	done, err := node.RestoreMetadata(ctx, c.config, file, nil)
-	if must(t, err); !slices.Equal(done.Tiered, topics) {
+	if check(t, err); !slices.Equal(done.Tiered, topics) {
 		t.Errorf("the restore names the topics %q", done.Tiered)
 	}
 	c.start()
@@ -106,16 +106,16 @@ func TestOnlyADrillMayUseTheDirectoriesOfADrill(t *testing.T) {
 	c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })
 	c.StopAll()
 	point, err := node.ChooseRestorePoint(t.Context(), c.bucket, "", time.Time{})
-	must(t, err)
+	check(t, err)
 	restore := func(claim node.BucketClaim) error {
 		_, err := node.RestoreFromPoint(c.deadline(), c.config, point, claim, nil)
 		return err
 	}
-	must(t, restore(node.DrillFromBucket))
+	check(t, restore(node.DrillFromBucket))
 	c.start()
 	c.StopAll()
 	if err := restore(node.TakeBucketOver); err == nil || !strings.Contains(err.Error(), "a drill has run") {
 		t.Errorf("a restore after a drill: %v", err)
 	}
-	must(t, restore(node.DrillFromBucket))
+	check(t, restore(node.DrillFromBucket))
 }

@@ -23,8 +23,8 @@ import (
 // The topic "jobs" has one batch with the offsets 0 to 9, of which those below 4 are deleted, and a transaction marker at offset 10.
 const jobsStart, jobsRecordsEnd, jobsCut = 4, 10, 11
 
-// numbers is what has left the cluster before it is lost. The restore point that is restored precedes end, producerID and schemaID.
-type numbers struct {
+// backupNumbers is what has left the cluster before it is lost. The restore point that is restored precedes end, producerID and schemaID.
+type backupNumbers struct {
 	point           string
 	end, producerID int64
 	schemaID        int
@@ -33,9 +33,11 @@ type numbers struct {
 // TestNumbersThatHaveLeftTheCluster checks each row of the list in design/bucket.md after each way to come back.
 func TestNumbersThatHaveLeftTheCluster(t *testing.T) {
 	t.Parallel()
-	for name, comeBack := range map[string]func(*cluster, *numbers) (_ *cluster, restored bool){
-		"a restore": func(c *cluster, n *numbers) (*cluster, bool) { return c.lostAndRestored(n.point), true },
-		"a restore with kills": func(c *cluster, n *numbers) (*cluster, bool) {
+	for name, comeBack := range map[string]func(*backupCluster, *backupNumbers) (_ *backupCluster, restored bool){
+		"a restore": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
+			return c.lostAndRestored(n.point), true
+		},
+		"a restore with kills": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
 			c = c.lostAndRestored(n.point) // no checkpoint has been written since the logs were built
 			for _, id := range c.Running() {
 				c.Kill(id)
@@ -43,18 +45,20 @@ func TestNumbersThatHaveLeftTheCluster(t *testing.T) {
 			c.start()
 			return c, true
 		},
-		"a restore of a restored cluster": func(c *cluster, n *numbers) (*cluster, bool) {
+		"a restore of a restored cluster": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
 			c = c.lostAndRestored(n.point)
 			point := c.nextPoint()
 			n.end, n.producerID, n.schemaID = c.offsetsOfJobs()[1]+1, c.newProducerID(), c.register("between")
 			return c.lostAndRestored(point), true
 		},
-		"a restore of a topic that was deleted later": func(c *cluster, n *numbers) (*cluster, bool) {
+		"a restore of a topic that was deleted later": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
 			c.deleteTopic("jobs")
 			return c.lostAndRestored(n.point), true
 		},
-		"an undelete": func(c *cluster, n *numbers) (*cluster, bool) { return c.deletedAndUndeleted(n.point), false },
-		"an undelete with kills": func(c *cluster, n *numbers) (*cluster, bool) {
+		"an undelete": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
+			return c.deletedAndUndeleted(n.point), false
+		},
+		"an undelete with kills": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {
 			c.deletedAndUndeleted(n.point)
 			for _, id := range c.Running() {
 				c.Kill(id)
@@ -64,7 +68,7 @@ func TestNumbersThatHaveLeftTheCluster(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCluster(t, func(t *testing.T, c *cluster) {
+			withBackups(t, func(t *testing.T, c *backupCluster) {
 				c.start()
 				n := c.giveOutNumbers()
 				c, restored := comeBack(c, &n)
@@ -84,18 +88,18 @@ func TestNumbersThatHaveLeftTheCluster(t *testing.T) {
 	}
 }
 
-func (c *cluster) giveOutNumbers() (n numbers) {
+func (c *backupCluster) giveOutNumbers() (n backupNumbers) {
 	t, ctx := c.t, c.deadline()
 	c.CreateTopic("jobs", 1, 3)
 	c.register("first")
 	producer := c.client(kgo.TransactionalID("jobs"), kgo.DefaultProduceTopic("jobs"), kgo.ManualFlushing())
-	must(t, producer.BeginTransaction())
+	check(t, producer.BeginTransaction())
 	for i := range jobsRecordsEnd {
 		producer.Produce(ctx, kgo.StringRecord(fmt.Sprint(i)), nil)
 	}
-	must(t, errors.Join(producer.Flush(ctx), producer.EndTransaction(ctx, kgo.TryCommit)))
+	check(t, errors.Join(producer.Flush(ctx), producer.EndTransaction(ctx, kgo.TryCommit)))
 	deleted, err := kadm.NewClient(producer).DeleteRecords(ctx, offsetInJobs(jobsStart, -1))
-	must(t, errors.Join(err, deleted.Error()))
+	check(t, errors.Join(err, deleted.Error()))
 	c.commit("done", jobsRecordsEnd, 0)
 	c.commit("done without an epoch", jobsCut, -1)
 	c.commit("behind", jobsRecordsEnd-1, 0)
@@ -105,7 +109,7 @@ func (c *cluster) giveOutNumbers() (n numbers) {
 
 	// An undelete moves the log end by a million offsets, as a wrong import would.
 	_, err = kadm.NewClient(producer).DeleteTopic(ctx, "jobs")
-	must(t, err)
+	check(t, err)
 	c.undelete(`{"topic":"jobs"}`)
 	n.end, n.producerID, n.schemaID = c.offsetsOfJobs()[1]+1, c.newProducerID(), c.register("late")
 	c.nextPoint()
@@ -118,27 +122,27 @@ func offsetInJobs(offset int64, epoch int32) kadm.Offsets {
 	return offsets
 }
 
-func (c *cluster) commit(group string, offset int64, epoch int32) {
+func (c *backupCluster) commit(group string, offset int64, epoch int32) {
 	admin := kadm.NewClient(c.client())
 	c.Eventually("commit an offset", func() error { return admin.CommitAllOffsets(c.t.Context(), group, offsetInJobs(offset, epoch)) })
 }
 
 // commitInOpenTransaction leaves an offset in a transaction whose id is the name of the group.
-func (c *cluster) commitInOpenTransaction(group string, offset int64) {
+func (c *backupCluster) commitInOpenTransaction(group string, offset int64) {
 	ctx, cl := c.deadline(), c.client(kgo.TransactionalID(group), kgo.TransactionTimeout(15*time.Minute))
 	id, epoch, err := cl.ProducerID(ctx)
-	must(c.t, err)
+	check(c.t, err)
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = group, group, id, epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
 		Topic: "jobs", TopicID: c.Image().Topic("jobs").ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}},
 	}}
 	resp, err := req.RequestWith(ctx, cl)
-	must(c.t, err)
-	must(c.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	check(c.t, err)
+	check(c.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
-func (c *cluster) commitOpenTransaction(id string) {
+func (c *backupCluster) commitOpenTransaction(id string) {
 	cl := c.client()
 	c.Eventually("commit the open transaction", func() error {
 		described, err := kadm.NewClient(cl).DescribeTransactions(c.t.Context(), id)
@@ -156,20 +160,20 @@ func (c *cluster) commitOpenTransaction(id string) {
 }
 
 // readShared has the share group read "jobs" from its beginning up to a value, which is its last record.
-func (c *cluster) readShared(last string) {
+func (c *backupCluster) readShared(last string) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}
 	resp, err := req.RequestWith(c.deadline(), c.client())
-	must(c.t, err)
-	must(c.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	check(c.t, err)
+	check(c.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 	c.acceptShared(last)
 }
 
 // wantGroups checks that exactly the groups that have read all records continue at the log end.
-func (c *cluster) wantGroups(end int64, kept bool) {
+func (c *backupCluster) wantGroups(end int64, kept bool) {
 	c.commit("done later", jobsCut, 0)
 	c.commit("of a log that was lost later", jobsCut, c.Image().Topic("jobs").Partitions[0].LeaderEpoch)
 	c.commit("reset", jobsCut, -1)
@@ -192,7 +196,7 @@ func (c *cluster) wantGroups(end int64, kept bool) {
 }
 
 // offsetsOfJobs returns the log start and the log end, once all replicas are in sync.
-func (c *cluster) offsetsOfJobs() (offsets [2]int64) {
+func (c *backupCluster) offsetsOfJobs() (offsets [2]int64) {
 	admin := kadm.NewClient(c.client())
 	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){admin.ListStartOffsets, admin.ListEndOffsets} {
 		c.Eventually("the offsets of jobs", func() error {
@@ -207,14 +211,14 @@ func (c *cluster) offsetsOfJobs() (offsets [2]int64) {
 	return offsets
 }
 
-func (c *cluster) newProducerID() int64 {
+func (c *backupCluster) newProducerID() int64 {
 	id, _, err := c.client().ProducerID(c.deadline())
-	must(c.t, err)
+	check(c.t, err)
 	return id
 }
 
 // register returns the id of a schema with a name.
-func (c *cluster) register(name string) int {
+func (c *backupCluster) register(name string) int {
 	var registered struct{ ID int }
 	id := c.Running()[0]
 	c.Eventually("register a schema", func() error {
@@ -229,7 +233,7 @@ func (c *cluster) register(name string) int {
 }
 
 // nextPoint returns the name of a restore point that begins after the call, and has no partition behind.
-func (c *cluster) nextPoint() string {
+func (c *backupCluster) nextPoint() string {
 	begun := c.Image().Backup().Number
 	var state metadata.BackupState
 	c.Eventually("the next restore point", func() error {
@@ -242,7 +246,7 @@ func (c *cluster) nextPoint() string {
 }
 
 // lostAndRestored stops the cluster, and restores a restore point on new disks.
-func (c *cluster) lostAndRestored(point string) *cluster {
+func (c *backupCluster) lostAndRestored(point string) *backupCluster {
 	c.StopAll()
 	c = newCluster(c.t, c.bucket)
 	c.restorePoint(c.named(point), node.TakeBucketOver, nil)
@@ -250,28 +254,28 @@ func (c *cluster) lostAndRestored(point string) *cluster {
 	return c
 }
 
-func (c *cluster) named(point string) *node.RestorePoint {
+func (c *backupCluster) named(point string) *node.RestorePoint {
 	p, err := node.NamedRestorePoint(c.t.Context(), c.bucket, "", point)
-	must(c.t, err)
+	check(c.t, err)
 	return p
 }
 
-func (c *cluster) deletedAndUndeleted(point string) *cluster {
+func (c *backupCluster) deletedAndUndeleted(point string) *backupCluster {
 	_, err := kadm.NewClient(c.client()).DeleteTopic(c.deadline(), "jobs")
-	must(c.t, err)
+	check(c.t, err)
 	c.undelete(fmt.Sprintf(`{"topic":"jobs","point":%q}`, point))
 	return c
 }
 
 // undelete repeats the request until the broker knows of the deletion.
-func (c *cluster) undelete(request string) (done backup.Undeleted) {
+func (c *backupCluster) undelete(request string) (done backup.Undeleted) {
 	c.t.Helper()
 	c.Eventually("undelete", func() error {
 		text, err := c.admin(1, http.MethodPost, "/tier/undelete", request)
 		if err != nil && strings.Contains(err.Error(), "exists") {
 			return err
 		}
-		must(c.t, err)
+		check(c.t, err)
 		return json.Unmarshal([]byte(text), &done)
 	})
 	return done

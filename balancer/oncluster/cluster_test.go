@@ -25,8 +25,8 @@ import (
 
 const recordBytes = 10_000
 
-// cluster has the topic t and a producer of numbered records.
-type cluster struct {
+// balancedCluster has the topic t and a producer of numbered records.
+type balancedCluster struct {
 	*clustertest.Cluster
 	t      *testing.T
 	ctx    context.Context
@@ -36,12 +36,12 @@ type cluster struct {
 	acknowledged atomic.Uint64
 }
 
-func withCluster(t *testing.T, brokers int32, settings []string, test func(*testing.T, *cluster)) {
+func withBalancer(t *testing.T, brokers int32, settings []string, test func(*testing.T, *balancedCluster)) {
 	settings = append([]string{"http.address=127.0.0.1:9644", "schema.registry.address=", "min.insync.replicas=2", "balancer.settle.ms=0"}, settings...)
 	clustertest.Run(t, clustertest.Options{Nodes: brokers, Settings: settings}, func(t *testing.T, nodes *clustertest.Cluster) {
 		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 		defer cancel()
-		c := &cluster{t: t, ctx: ctx, Cluster: nodes}
+		c := &balancedCluster{t: t, ctx: ctx, Cluster: nodes}
 		c.client = c.connect(kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 			kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(5*recordBytes))
 		// franz-go asks for the id under a mutex, and the simulated clock stands still while its other goroutines wait for that mutex.
@@ -51,11 +51,11 @@ func withCluster(t *testing.T, brokers int32, settings []string, test func(*test
 	})
 }
 
-func (c *cluster) connect(opts ...kgo.Opt) *kgo.Client {
+func (c *balancedCluster) connect(opts ...kgo.Opt) *kgo.Client {
 	return c.Client(append(opts, kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 }
 
-func (c *cluster) must(err error) {
+func (c *balancedCluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
@@ -63,7 +63,7 @@ func (c *cluster) must(err error) {
 }
 
 // await polls: the balancer's state is not in the metadata.
-func (c *cluster) await(what string, done func() bool) {
+func (c *balancedCluster) await(what string, done func() bool) {
 	c.t.Helper()
 	c.Eventually(what, func() error {
 		if done() {
@@ -74,7 +74,7 @@ func (c *cluster) await(what string, done func() bool) {
 	})
 }
 
-func (c *cluster) awaitStatus(what string, done func(*balance.Status) bool) {
+func (c *balancedCluster) awaitStatus(what string, done func(*balance.Status) bool) {
 	c.t.Helper()
 	c.await(what, func() bool {
 		var s balance.Status
@@ -82,14 +82,14 @@ func (c *cluster) awaitStatus(what string, done func(*balance.Status) bool) {
 	})
 }
 
-func (c *cluster) awaitReplicas(want ...int) {
+func (c *balancedCluster) awaitReplicas(want ...int) {
 	c.t.Helper()
 	c.awaitStatus(fmt.Sprint("replicas ", want), func(s *balance.Status) bool {
 		return s.Running+s.Planned == 0 && slices.EqualFunc(s.Brokers, want, func(b balance.BrokerStatus, n int) bool { return b.Replicas == n })
 	})
 }
 
-func (c *cluster) request(method, path string, into any) int {
+func (c *balancedCluster) request(method, path string, into any) int {
 	status, body := c.Node(2).Do(method, path, "")
 	if into != nil && status == http.StatusOK {
 		c.must(json.Unmarshal([]byte(body), into))
@@ -98,7 +98,7 @@ func (c *cluster) request(method, path string, into any) int {
 }
 
 // glob returns the files in a broker's log directory whose directory and name match two patterns.
-func (c *cluster) glob(id int32, dirPattern, namePattern string) (found []string) {
+func (c *balancedCluster) glob(id int32, dirPattern, namePattern string) (found []string) {
 	matching := func(dir, pattern string) (paths []string) {
 		entries, err := c.Disk(id).List(dir)
 		c.must(err)
@@ -115,14 +115,14 @@ func (c *cluster) glob(id int32, dirPattern, namePattern string) (found []string
 	return found
 }
 
-func (c *cluster) set(key, value string, brokers ...int32) {
+func (c *balancedCluster) set(key, value string, brokers ...int32) {
 	c.await(key, func() bool {
 		results, err := kadm.NewClient(c.client).AlterBrokerConfigs(c.ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, brokers...)
 		return err == nil && !slices.ContainsFunc(results, func(r kadm.AlterConfigsResponse) bool { return r.Err != nil })
 	})
 }
 
-func (c *cluster) produce() {
+func (c *balancedCluster) produce() {
 	value := make([]byte, recordBytes)
 	binary.BigEndian.PutUint64(value, c.sent)
 	c.sent++
@@ -133,7 +133,7 @@ func (c *cluster) produce() {
 	})
 }
 
-func (c *cluster) fill(bytes int) {
+func (c *balancedCluster) fill(bytes int) {
 	for range bytes / recordBytes {
 		c.produce()
 	}
@@ -141,7 +141,7 @@ func (c *cluster) fill(bytes int) {
 }
 
 // under does something while a producer writes.
-func (c *cluster) under(bytesPerSecond int, do func()) (took time.Duration) {
+func (c *balancedCluster) under(bytesPerSecond int, do func()) (took time.Duration) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -167,7 +167,7 @@ func (c *cluster) under(bytesPerSecond int, do func()) (took time.Duration) {
 }
 
 // verify reads every record back.
-func (c *cluster) verify() {
+func (c *balancedCluster) verify() {
 	if c.acknowledged.Load() != c.sent {
 		c.t.Fatalf("%d of %d records were acknowledged", c.acknowledged.Load(), c.sent)
 	}
@@ -187,7 +187,7 @@ func (c *cluster) verify() {
 }
 
 // killController restarts the controller while moves are running.
-func (c *cluster) killController() {
+func (c *balancedCluster) killController() {
 	id := int32(-1)
 	c.await("moves and a controller", func() bool {
 		img := c.Image()
@@ -202,7 +202,7 @@ func TestThreeBrokersBecomeSixAndThreeAgain(t *testing.T) {
 	const partitions = 12
 	const throttle = 4_000_000
 	const bytes, load = 2_400_000, 200_000
-	withCluster(t, 3, []string{"balancer.mode=full", "balancer.paused=true", "replica.fetch.max.bytes=100000", fmt.Sprint("balancer.throttle.bytes.per.second=", throttle)}, func(t *testing.T, c *cluster) {
+	withBalancer(t, 3, []string{"balancer.mode=full", "balancer.paused=true", "replica.fetch.max.bytes=100000", fmt.Sprint("balancer.throttle.bytes.per.second=", throttle)}, func(t *testing.T, c *balancedCluster) {
 		c.CreateTopic("t", partitions, 3)
 		c.fill(bytes)
 		for id := range int32(3) {
@@ -246,7 +246,7 @@ func TestThreeBrokersBecomeSixAndThreeAgain(t *testing.T) {
 
 // drainBehindThrottle drains one of three brokers into a fourth, and checks that the backlog came no faster than the throttle.
 func drainBehindThrottle(t *testing.T, partitions int32, backlog, throttle, load int) {
-	withCluster(t, 3, []string{fmt.Sprint("balancer.throttle.bytes.per.second=", throttle), "replica.fetch.max.bytes=100000"}, func(t *testing.T, c *cluster) {
+	withBalancer(t, 3, []string{fmt.Sprint("balancer.throttle.bytes.per.second=", throttle), "replica.fetch.max.bytes=100000"}, func(t *testing.T, c *balancedCluster) {
 		c.CreateTopic("t", partitions, 3)
 		c.fill(backlog)
 		c.Start(4)
@@ -273,7 +273,7 @@ func TestAMoveEndsThoughProducersWriteTwiceTheThrottle(t *testing.T) {
 }
 
 func TestALostBrokerFindsItsLogsObsolete(t *testing.T) {
-	withCluster(t, 3, []string{"balancer.mode=heal", "balancer.heal.after.ms=100"}, func(t *testing.T, c *cluster) {
+	withBalancer(t, 3, []string{"balancer.mode=heal", "balancer.heal.after.ms=100"}, func(t *testing.T, c *balancedCluster) {
 		c.CreateTopic("t", 2, 3)
 		c.fill(100_000)
 		c.Start(4)
@@ -300,7 +300,7 @@ func TestALostBrokerFindsItsLogsObsolete(t *testing.T) {
 }
 
 func TestCommandGoesToTheSuccessorOfAControllerThatHangs(t *testing.T) {
-	withCluster(t, 3, nil, func(t *testing.T, c *cluster) {
+	withBalancer(t, 3, nil, func(t *testing.T, c *balancedCluster) {
 		time.Sleep(2 * time.Second) // The failure detector suspects only a node that it has heard.
 		defer c.Unplug(c.Image().ControllerID())()
 		began := time.Now()
@@ -312,7 +312,7 @@ func TestCommandGoesToTheSuccessorOfAControllerThatHangs(t *testing.T) {
 
 // The console and the commands wait five and ten seconds, and must get the real error before that.
 func TestCommandFailsSoonWithoutAController(t *testing.T) {
-	withCluster(t, 1, nil, func(t *testing.T, c *cluster) {
+	withBalancer(t, 1, nil, func(t *testing.T, c *balancedCluster) {
 		c.Start(2, "process.roles=broker")
 		c.Kill(1)
 		began := time.Now()
@@ -323,7 +323,7 @@ func TestCommandFailsSoonWithoutAController(t *testing.T) {
 }
 
 func TestABrokerWithAnotherFileIsFilledOnlyOnceItIsLikeTheOthers(t *testing.T) {
-	withCluster(t, 3, []string{"balancer.mode=full", "log.retention.bytes=1000000000"}, func(t *testing.T, c *cluster) {
+	withBalancer(t, 3, []string{"balancer.mode=full", "log.retention.bytes=1000000000"}, func(t *testing.T, c *balancedCluster) {
 		c.CreateTopic("t", 8, 3)
 		c.Settings = slices.DeleteFunc(c.Settings, func(line string) bool { return line == "log.retention.bytes=1000000000" })
 		c.Start(4)

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
-var fewShards = []string{"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"}
+var twoShards = []string{"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"}
 
 func expectReportedFactor(t *testing.T, n *clustertest.Node, broker int32, want int) {
 	t.Helper()
@@ -44,7 +44,7 @@ func commitTransaction(t *testing.T, n *clustertest.Node, value string) {
 }
 
 func TestTwoBrokersSurviveARestartAndGrowToThree(t *testing.T) {
-	options := clustertest.Options{Nodes: 1, Voters: 1, SeparateRoles: true, Settings: append([]string{"balancer.mode=heal", "balancer.settle.ms=0"}, fewShards...)}
+	options := clustertest.Options{Nodes: 1, Voters: 1, SeparateRoles: true, Settings: append([]string{"balancer.mode=heal", "balancer.settle.ms=0"}, twoShards...)}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
 		awaitReplicas := func(want int) {
 			for _, topic := range []string{"t", metadata.OffsetsTopic, metadata.TransactionsTopic} {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestReplicationFactorGoesUpAndDown(t *testing.T) {
-	withCluster(t, 4, []string{"balancer.mode=off", "replica.fetch.max.bytes=100000", "balancer.throttle.bytes.per.second=1", "offsets.topic.num.partitions=2"}, func(t *testing.T, c *cluster) {
+	withBalancer(t, 4, []string{"balancer.mode=off", "replica.fetch.max.bytes=100000", "balancer.throttle.bytes.per.second=1", "offsets.topic.num.partitions=2"}, func(t *testing.T, c *balancedCluster) {
 		admin := kadm.NewClient(c.client)
 		_, err := admin.CreateTopic(c.ctx, 4, 2, nil, "t")
 		c.must(err)

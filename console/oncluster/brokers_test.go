@@ -10,7 +10,7 @@ import (
 )
 
 func TestDrainSaysWhenItHasFinished(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 2}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 2}, func(t *testing.T, c consoleCluster) {
 		reloads := func() bool {
 			_, markup := c.open("/ui/brokers")
 			return strings.Contains(markup, `http-equiv="refresh"`)
@@ -33,7 +33,7 @@ func TestDrainSaysWhenItHasFinished(t *testing.T) {
 }
 
 func TestRefusedDrainGivesItsReasonOnce(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 2}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 2}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 110, 2)
 		c.comesToShow("/ui/brokers/2/drain", "cannot be drained", "110 replicas", "107 more", "orders-109")
 		if _, markup := c.open("/ui/brokers/2/drain"); strings.Count(markup, `<td class="wide">`) != 1 {
@@ -43,7 +43,7 @@ func TestRefusedDrainGivesItsReasonOnce(t *testing.T) {
 }
 
 func TestHealingPromisesOnlyWhatHasAPlace(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 3, Settings: []string{"balancer.mode=heal"}}, func(_ *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 3, Settings: []string{"balancer.mode=heal"}}, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopic("everywhere", 5, 3)
 		c.CreateTopicOn("pair", [][]int32{{1, 3}})
 		c.Kill(3)
@@ -52,7 +52,7 @@ func TestHealingPromisesOnlyWhatHasAPlace(t *testing.T) {
 }
 
 func TestSettingsWithoutPermissionAreUnknown(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c consoleCluster) {
 		c.shows("/ui/brokers/1/", "authorizer.class.name")
 		_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).
 			Allow("User:ANONYMOUS").AllowHosts().Operations(kadm.OpDescribe))
@@ -62,7 +62,7 @@ func TestSettingsWithoutPermissionAreUnknown(t *testing.T) {
 }
 
 func TestEmptyCleanupPolicy(t *testing.T) {
-	simulate(t, oneNode, func(_ *testing.T, c cluster) {
+	withConsole(t, oneNode, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopic("forever", 1, 1, "cleanup.policy=")
 		c.shows("/ui/topics", "0 B none")
 	})

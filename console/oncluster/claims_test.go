@@ -10,8 +10,8 @@ import (
 	"golang.org/x/net/html"
 )
 
-// claim is what a page says in a cell, in a tile, as a state or in place of a list.
-type claim struct {
+// pageClaim is what a page says in a cell, in a tile, as a state or in place of a list.
+type pageClaim struct {
 	// row and column say where. The row of a claim outside a table is empty.
 	row, column string
 }
@@ -36,7 +36,7 @@ func hasClass(n *html.Node, class string) bool {
 	return false
 }
 
-func elements(n *html.Node, names ...string) (found []*html.Node) {
+func pageElements(n *html.Node, names ...string) (found []*html.Node) {
 	for d := range n.Descendants() {
 		for _, name := range names {
 			if d.Type == html.ElementNode && d.Data == name {
@@ -47,38 +47,38 @@ func elements(n *html.Node, names ...string) (found []*html.Node) {
 	return found
 }
 
-func claimsOf(t *testing.T, markup string) map[claim]string {
+func claimsOf(t *testing.T, markup string) map[pageClaim]string {
 	t.Helper()
 	page, err := html.Parse(strings.NewReader(markup))
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims := map[claim]string{}
-	for _, term := range elements(page, "dt") {
-		claims[claim{column: textIn(term)}] = textIn(elements(term.Parent, "dd")[0])
+	claims := map[pageClaim]string{}
+	for _, term := range pageElements(page, "dt") {
+		claims[pageClaim{column: textIn(term)}] = textIn(pageElements(term.Parent, "dd")[0])
 	}
-	for _, table := range elements(page, "table") {
+	for _, table := range pageElements(page, "table") {
 		addTable(claims, table)
 		table.Parent.RemoveChild(table)
 	}
-	for i, n := range elements(page, "span", "strong", "p") {
+	for i, n := range pageElements(page, "span", "strong", "p") {
 		if hasClass(n, "status") {
-			claims[claim{strconv.Itoa(i), pageState}] = textIn(n)
+			claims[pageClaim{strconv.Itoa(i), pageState}] = textIn(n)
 		} else if hasClass(n, "empty") {
-			claims[claim{column: emptyList}] = textIn(n)
+			claims[pageClaim{column: emptyList}] = textIn(n)
 		}
 	}
 	return claims
 }
 
 // addTable names a row by its first cell, and by its partition or broker if it has such a column.
-func addTable(claims map[claim]string, table *html.Node) {
-	rows := elements(table, "tr")
-	titles := elements(rows[0], "th")
+func addTable(claims map[pageClaim]string, table *html.Node) {
+	rows := pageElements(table, "tr")
+	titles := pageElements(rows[0], "th")
 	for _, row := range rows[1:] {
-		cells := elements(row, "th", "td")
+		cells := pageElements(row, "th", "td")
 		if hasClass(cells[0], "empty") {
-			claims[claim{textIn(rows[0]), emptyList}] = textIn(cells[0])
+			claims[pageClaim{textIn(rows[0]), emptyList}] = textIn(cells[0])
 		}
 		if len(cells) != len(titles) {
 			continue
@@ -90,27 +90,27 @@ func addTable(claims map[claim]string, table *html.Node) {
 			}
 		}
 		for i, cell := range cells[1:] {
-			claims[claim{strings.Join(name, ", "), textIn(titles[i+1])}] = textIn(cell)
+			claims[pageClaim{strings.Join(name, ", "), textIn(titles[i+1])}] = textIn(cell)
 		}
 	}
 }
 
 var (
-	reassuring = regexp.MustCompile(`^(Up|Online|In sync|All is well|No problem was found|Every partition has all.*)$`)
-	nothing    = regexp.MustCompile(`^(0( \S+)?|none|–|)$`)
-	amount     = regexp.MustCompile(`^([\d,.]+)(.*)$`)
+	reassuring  = regexp.MustCompile(`^(Up|Online|In sync|All is well|No problem was found|Every partition has all.*)$`)
+	saysNothing = regexp.MustCompile(`^(0( \S+)?|none|–|)$`)
+	saysAmount  = regexp.MustCompile(`^([\d,.]+)(.*)$`)
 )
 
-// doubt says why a claim during an outage cannot be believed, or is empty. before is the same claim before the outage, if it was made.
+// saysDoubt says why a claim during an outage cannot be believed, or is empty. before is the same claim before the outage, if it was made.
 // Nothing was deleted or consumed since, so whatever has become less is only missing.
-func doubt(at claim, now, before string, existed bool) string {
-	switch is, was := amount.FindStringSubmatch(now), amount.FindStringSubmatch(before); {
+func saysDoubt(at pageClaim, now, before string, existed bool) string {
+	switch is, was := saysAmount.FindStringSubmatch(now), saysAmount.FindStringSubmatch(before); {
 	case strings.Contains(strings.ToLower(now), "unknown"):
 	case reassuring.MatchString(now):
 		return "reassures"
 	case at.column == emptyList && now != before:
 		return "denies the rows that exist"
-	case existed && nothing.MatchString(now) && !nothing.MatchString(before):
+	case existed && saysNothing.MatchString(now) && !saysNothing.MatchString(before):
 		return fmt.Sprintf("was %q", before)
 	case is != nil && was != nil && is[2] == was[2] && valueOf(is[1]) < valueOf(was[1]):
 		return fmt.Sprintf("was %q", before)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestValidationTellsHowFarBackItKnows(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 2}, func(_ *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 2}, func(_ *testing.T, c consoleCluster) {
 		const page = "/ui/topics/orders/validation"
 		c.CreateTopic("orders", 1, 2, "value.schema.validation=id")
 		pass(11 * time.Minute)

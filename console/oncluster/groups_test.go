@@ -19,7 +19,7 @@ import (
 var oneNode = clustertest.Options{Nodes: 1}
 
 // linkOn returns the address of the first link with some text.
-func (c cluster) linkOn(path, text string) string {
+func (c consoleCluster) linkOn(path, text string) string {
 	c.t.Helper()
 	_, markup := c.open(path)
 	found := regexp.MustCompile(`<a href="([^"]*)">` + text + `</a>`).FindStringSubmatch(markup)
@@ -30,7 +30,7 @@ func (c cluster) linkOn(path, text string) string {
 }
 
 func TestPoisonRecordOfAGroupWithoutMembers(t *testing.T) {
-	simulate(t, oneNode, func(_ *testing.T, c cluster) {
+	withConsole(t, oneNode, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.write(c.Client(), "orders", 0, 5)
 		for _, records := range []int{2, 0, 0, 0} {
@@ -48,7 +48,7 @@ func TestPoisonRecordOfAGroupWithoutMembers(t *testing.T) {
 }
 
 func TestGroupThatWasResetIsEmpty(t *testing.T) {
-	simulate(t, oneNode, func(t *testing.T, c cluster) {
+	withConsole(t, oneNode, func(t *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.write(c.Client(), "orders", 0, 10)
 		member := c.member("billing", "orders")
@@ -66,7 +66,7 @@ func TestGroupThatWasResetIsEmpty(t *testing.T) {
 
 // A whole report of the doctor has only ten notes of one family.
 func TestFilterAndOrderKnowTheVerdicts(t *testing.T) {
-	simulate(t, oneNode, func(t *testing.T, c cluster) {
+	withConsole(t, oneNode, func(t *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.CreateTopic("clicks", 1, 1)
 		producer := c.Client()
@@ -100,7 +100,7 @@ func TestFilterAndOrderKnowTheVerdicts(t *testing.T) {
 
 // An exam of the other group would miss its leader.
 func TestPageOfAGroupExaminesNoOtherGroup(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 2, Settings: []string{"offsets.topic.replication.factor=2"}}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 2, Settings: []string{"offsets.topic.replication.factor=2"}}, func(t *testing.T, c consoleCluster) {
 		for i, name := range []string{"here", "gone"} {
 			c.CreateTopicOn(name, [][]int32{{int32(i + 1)}})
 			c.must(kadm.NewClient(c.Client()).CommitAllOffsets(t.Context(), name, kadm.Offsets{name: {0: {}}}))
@@ -114,7 +114,7 @@ func TestPageOfAGroupExaminesNoOtherGroup(t *testing.T) {
 }
 
 func TestUnknownGroupIsNotFound(t *testing.T) {
-	simulate(t, oneNode, func(t *testing.T, c cluster) {
+	withConsole(t, oneNode, func(t *testing.T, c consoleCluster) {
 		notFound := func(path string) {
 			if status, markup := c.open(path); status != http.StatusNotFound {
 				t.Errorf("%s has the status %d: %s", path, status, textOf(markup))
@@ -130,7 +130,7 @@ func TestUnknownGroupIsNotFound(t *testing.T) {
 }
 
 func TestOpenTransactionLeadsToAbort(t *testing.T) {
-	simulate(t, oneNode, func(t *testing.T, c cluster) {
+	withConsole(t, oneNode, func(t *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "a")
 		c.consume(c.member("audit", "orders", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
@@ -147,7 +147,7 @@ func TestOpenTransactionLeadsToAbort(t *testing.T) {
 }
 
 func TestStreamsGroup(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopic("words", 2, 3)
 		client := c.Client(kgo.ClientID("counter"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		c.write(client, "words", 0, 10)

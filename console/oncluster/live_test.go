@@ -12,7 +12,7 @@ import (
 )
 
 // followLive opens the stream of Live. until returns the lines up to the next one that has a text.
-func (c cluster) followLive() (until func(text string) string) {
+func (c consoleCluster) followLive() (until func(text string) string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Minute)
 	c.t.Cleanup(cancel)
@@ -37,7 +37,7 @@ func (c cluster) followLive() (until func(text string) string) {
 const noNotices = "data: []"
 
 func TestLiveNamesAHangingBrokerUntilItResponds(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 3, Settings: outages["a broker hangs"].settings}, func(_ *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 3, Settings: outages["a broker hangs"].settings}, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopicOn("lonely", [][]int32{{3}})
 		until := c.followLive()
 		until(noNotices)
@@ -49,7 +49,7 @@ func TestLiveNamesAHangingBrokerUntilItResponds(t *testing.T) {
 }
 
 func TestLiveThatBeganInAnOutageShowsOnlyNewRecords(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopicOn("lonely", [][]int32{{3}})
 		c.Produce("lonely", "old-value")
 		heal := c.Unplug(3)

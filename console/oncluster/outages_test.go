@@ -78,7 +78,7 @@ func addressesOf(route string) (addresses []string) {
 }
 
 // populate gives broker 3 the only replica of a part of everything. The groups have a lag of 90 + 190 + 290 in orders.
-func (c cluster) populate() {
+func (c consoleCluster) populate() {
 	c.CreateTopicOn("orders", [][]int32{{3}, {1}, {2}})
 	c.CreateTopicOn("lonely", [][]int32{{3}})
 	c.CreateTopicOn("safe", [][]int32{{1, 2, 3}})
@@ -112,7 +112,7 @@ func (c cluster) populate() {
 
 type outage struct {
 	settings []string
-	begin    func(cluster)
+	begin    func(consoleCluster)
 	// known matches "PAGE ROW: COLUMN" of the claims that are true in spite of doubt.
 	known string
 	// shown has texts that some pages must have.
@@ -125,7 +125,7 @@ const alwaysKnown = `Broker [12]: State$|^/ui/brokers/1/ .*: \(state\)$|: (Seen|
 var outages = map[string]outage{
 	"a broker hangs": {
 		settings: []string{"failure.detector.timeout.ms=0", "broker.session.timeout.ms=900000", "replica.lag.time.max.ms=900000"},
-		begin:    func(c cluster) { c.Unplug(3) },
+		begin:    func(c consoleCluster) { c.Unplug(3) },
 		known:    `(orders/partitions Partition [12]|Topic _schemas): State$`,
 		shown: map[string][]string{
 			"/ui/":        {"Broker 3 did not respond", "Brokers up at least 2 of 3", "Broker 3 Does not respond", "Groups at least"},
@@ -136,7 +136,7 @@ var outages = map[string]outage{
 		},
 	},
 	"a broker is dead": {
-		begin: func(c cluster) {
+		begin: func(c consoleCluster) {
 			c.Kill(3)
 			c.Await("broker 3 is fenced", func(img *metadata.Image) bool { return img.Broker(3).Fenced })
 			pass(20 * time.Second)
@@ -153,7 +153,7 @@ var outages = map[string]outage{
 		},
 	},
 	"the quorum is lost": {
-		begin: func(c cluster) {
+		begin: func(c consoleCluster) {
 			c.Unplug(2)
 			c.Network.Unplug(netstore.IP)
 			c.Kill(3)
@@ -172,9 +172,9 @@ func TestNoPageClaimsWhatItDoesNotKnow(t *testing.T) {
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {
 			settings := append([]string{"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "balancer.mode=heal"}, o.settings...)
-			simulate(t, clustertest.Options{Nodes: 3, Settings: settings}, func(t *testing.T, c cluster) {
+			withConsole(t, clustertest.Options{Nodes: 3, Settings: settings}, func(t *testing.T, c consoleCluster) {
 				c.populate()
-				healthy := map[string]map[claim]string{}
+				healthy := map[string]map[pageClaim]string{}
 				for _, page := range pages {
 					status, markup := c.open(page)
 					if status != http.StatusOK || strings.Contains(markup, `">unknown<`) || strings.Contains(markup, ">at least<") {
@@ -191,7 +191,7 @@ func TestNoPageClaimsWhatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-func (c cluster) checkClaims(page string, healthy map[claim]string, o outage) {
+func (c consoleCluster) checkClaims(page string, healthy map[pageClaim]string, o outage) {
 	c.t.Helper()
 	began := time.Now()
 	status, markup := c.open(page)
@@ -211,14 +211,14 @@ func (c cluster) checkClaims(page string, healthy map[claim]string, o outage) {
 	for at, now := range claimsOf(c.t, markup) {
 		before, existed := healthy[at]
 		place := fmt.Sprintf("%s %s: %s", page, at.row, at.column)
-		if why := doubt(at, now, before, existed); why != "" && !known.MatchString(place) {
+		if why := saysDoubt(at, now, before, existed); why != "" && !known.MatchString(place) {
 			c.t.Errorf("%s is %q, which %s", place, now, why)
 		}
 	}
 }
 
 func TestGroupWithoutACoordinatorIsUnknownToItsForms(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 3, Settings: []string{"offsets.topic.replication.factor=1"}}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 3, Settings: []string{"offsets.topic.replication.factor=1"}}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopicOn("orders", [][]int32{{1}})
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("orders", 0, 0, -1)

@@ -13,7 +13,7 @@ import (
 // openUntilAnACL lets the console's anonymous viewer do everything with a resource that has no ACL.
 var openUntilAnACL = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"}
 
-func (c cluster) deny(resources *kadm.ACLBuilder) {
+func (c consoleCluster) deny(resources *kadm.ACLBuilder) {
 	c.t.Helper()
 	_, err := kadm.NewClient(c.Client()).CreateACLs(c.t.Context(), resources.ResourcePatternType(kadm.ACLPatternLiteral).
 		Deny("User:ANONYMOUS").DenyHosts().Operations(kadm.OpAll))
@@ -21,7 +21,7 @@ func (c cluster) deny(resources *kadm.ACLBuilder) {
 }
 
 func TestWhatACLsHideIsNotCalledNone(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c consoleCluster) {
 		for _, topic := range []string{"orders", "secret"} {
 			c.CreateTopic(topic, 1, 1)
 			c.Produce(topic, "a", "b", "c")
@@ -62,7 +62,7 @@ func TestWhatACLsHideIsNotCalledNone(t *testing.T) {
 }
 
 func TestSubjectsThatACLsHideAreNotCalledNone(t *testing.T) {
-	simulate(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c cluster) {
+	withConsole(t, clustertest.Options{Nodes: 1, Settings: openUntilAnACL}, func(t *testing.T, c consoleCluster) {
 		c.post("/ui/new-schema", "subject=secret-value&type=AVRO&schema=%22string%22")
 		for user, topic := range map[string]string{"User:other": "_schemas", "User:ANONYMOUS": "_schemas/own-value"} {
 			_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).

@@ -17,7 +17,7 @@ import (
 )
 
 func TestGroupKeepsRebalancing(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.member("steady")
 		pass(10 * time.Second)
@@ -35,7 +35,7 @@ func TestGroupKeepsRebalancing(t *testing.T) {
 }
 
 func TestMemberKeepsCrashing(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		for i := range 4 {
 			machine := c.Network.Host(fmt.Sprint("192.0.2.", 70+i))
@@ -49,7 +49,7 @@ func TestMemberKeepsCrashing(t *testing.T) {
 }
 
 func TestOnePartitionIsStuck(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1)
 		producer := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		member := c.keepPolling(c.member("reader"))
@@ -63,7 +63,7 @@ func TestOnePartitionIsStuck(t *testing.T) {
 }
 
 func TestRebalanceWaitsForASlowMember(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1)
 		busy := make(chan struct{})
 		defer close(busy)
@@ -77,7 +77,7 @@ func TestRebalanceWaitsForASlowMember(t *testing.T) {
 }
 
 func TestHistoryDoesNotBlameAWaitingMember(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1)
 		busy := make(chan struct{})
 		defer close(busy)
@@ -93,7 +93,7 @@ func TestHistoryDoesNotBlameAWaitingMember(t *testing.T) {
 }
 
 func TestGroupIsStuckAndThenDies(t *testing.T) {
-	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.produce(c.Client(), "orders", 5)
 		machine := c.Network.Host("192.0.2.77")
@@ -109,7 +109,7 @@ func TestGroupIsStuckAndThenDies(t *testing.T) {
 }
 
 func TestGroupFallsBehind(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		producer, member := c.Client(), c.member("reader")
 		for range 50 {
@@ -122,7 +122,7 @@ func TestGroupFallsBehind(t *testing.T) {
 }
 
 func TestGroupCommitsWrongOffsets(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		admin := c.admin()
 		commit := func(topic string, offset int64) {
 			c.must(nil, admin.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{topic: {0: {At: offset}}}))
@@ -150,7 +150,7 @@ func TestGroupCommitsWrongOffsets(t *testing.T) {
 }
 
 func TestRetentionOvertakesAGroup(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "retention.ms=200000")
 		c.produce(c.Client(), "orders", 5)
 		c.consume(c.member("reader"), 1)
@@ -162,7 +162,7 @@ func TestRetentionOvertakesAGroup(t *testing.T) {
 }
 
 func TestOpenTransactionAndFencedProducer(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		begin := func() *kgo.Client {
 			producer := c.Client(kgo.TransactionalID("shop"), kgo.TransactionTimeout(3*time.Minute))
@@ -187,7 +187,7 @@ func TestOpenTransactionAndFencedProducer(t *testing.T) {
 }
 
 func TestMistakesOfClients(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "max.message.bytes=1000")
 		c.send("ordres", 1)
 		c.finds("^warning unknown-topic: .*ordres.*The topic orders has a similar name.*shop at")
@@ -215,7 +215,7 @@ func TestMistakesOfClients(t *testing.T) {
 }
 
 func TestTopicWhoseNameCollides(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders.eu", 1, 1)
 		c.send("orders_eu", 1)
 		c.finds("unknown-topic: .*orders_eu.*cannot be created, because its name collides with orders.eu")
@@ -223,7 +223,7 @@ func TestTopicWhoseNameCollides(t *testing.T) {
 }
 
 func TestTimestampsInSeconds(t *testing.T) {
-	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.must(c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: time.UnixMilli(time.Now().Unix())}).First())
 		c.finds(`^warning client-error: The newest records of orders have timestamps in 1970.*\n$`)
@@ -231,7 +231,7 @@ func TestTimestampsInSeconds(t *testing.T) {
 }
 
 func TestTwoApplicationsShareAGroup(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 3, 1)
 		c.member("mailer-1")
 		c.member("mailer-7f9c")
@@ -242,8 +242,8 @@ func TestTwoApplicationsShareAGroup(t *testing.T) {
 	})
 }
 
-func TestThrottledReassignment(t *testing.T) {
-	simulate(t, nodes(2), func(t *testing.T, c cluster) {
+func TestDoctorOnThrottledReassignment(t *testing.T) {
+	withDoctor(t, doctorNodes(2), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "follower.replication.throttled.replicas=*")
 		c.Stop(3 - c.Image().Topic("orders").Partitions[0].Leader) // so that the move cannot end
 		c.must(c.admin().AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"orders": {0: {1, 2}}}))
@@ -252,7 +252,7 @@ func TestThrottledReassignment(t *testing.T) {
 }
 
 func TestThrottledClient(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.must(c.admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("shop")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
@@ -263,7 +263,7 @@ func TestThrottledClient(t *testing.T) {
 }
 
 func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
-	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+	withDoctor(t, withAuthorizer(), func(t *testing.T, c doctorCluster) {
 		hidden := func(word string) {
 			t.Helper()
 			if got := c.report(); strings.Contains(got, word) {
@@ -302,7 +302,7 @@ func TestDeniedClientAndWhatAUserMaySee(t *testing.T) {
 }
 
 func TestIdleProducerOfADeletedTopic(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("legacy", 1, 1)
 		producer := c.Client()
 		c.produce(producer, "legacy", 1)

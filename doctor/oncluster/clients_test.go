@@ -18,7 +18,7 @@ import (
 )
 
 // rows has a line for each row and error of a query.
-func (c cluster) rows(query string) (report clients.Report, lines []string) {
+func (c doctorCluster) rows(query string) (report clients.Report, lines []string) {
 	c.Get(1, clients.Path+"?"+query, &report)
 	for _, r := range report.Rows {
 		lines = append(lines, fmt.Sprint(r.Name, " ", r.Verb, " ", r.Object, r.Example))
@@ -29,7 +29,7 @@ func (c cluster) rows(query string) (report clients.Report, lines []string) {
 	return report, lines
 }
 
-func (c cluster) lists(query string, want ...string) {
+func (c doctorCluster) lists(query string, want ...string) {
 	c.t.Helper()
 	_, got := c.rows(query)
 	if want == nil && got != nil || slices.ContainsFunc(want, func(line string) bool { return !slices.Contains(got, line) }) {
@@ -37,7 +37,7 @@ func (c cluster) lists(query string, want ...string) {
 	}
 }
 
-func (c cluster) wantUnused(period time.Duration, want ...string) (report clients.TopicReport) {
+func (c doctorCluster) wantUnused(period time.Duration, want ...string) (report clients.TopicReport) {
 	c.t.Helper()
 	c.Get(1, clients.TopicsPath, &report)
 	var got []string
@@ -53,7 +53,7 @@ func (c cluster) wantUnused(period time.Duration, want ...string) (report client
 }
 
 func TestApplicationsOfAllBrokers(t *testing.T) {
-	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 3, 3)
 		producer := c.Client(kgo.ClientID("node-1"), kgo.SoftwareNameAndVersion("lib", "2.1"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		c.produce(producer, "orders", 9)
@@ -85,7 +85,7 @@ func TestApplicationsOfAllBrokers(t *testing.T) {
 }
 
 func TestUnusedTopics(t *testing.T) {
-	simulate(t, nodes(1, "share.coordinator.state.topic.num.partitions=1", "testing.enable=true"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, "share.coordinator.state.topic.num.partitions=1", "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		for _, topic := range []string{"committed", "legacy", "shared", "watched", "written"} {
 			c.CreateTopic(topic, 1, 1)
 			c.Produce(topic, "old")
@@ -113,7 +113,7 @@ func TestUnusedTopics(t *testing.T) {
 }
 
 func TestHiddenNamesAndOwnDenials(t *testing.T) {
-	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+	withDoctor(t, withAuthorizer(), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "a")
 		member := c.member("reader")
@@ -133,7 +133,7 @@ func TestHiddenNamesAndOwnDenials(t *testing.T) {
 }
 
 func TestApplicationsBehindConnectionsAndLoad(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		for range 60 {
 			conn := c.Dial(c.Node(1).Addr(""))
 			c.must(conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("leaky-7")).AppendRequest(nil, &kmsg.ApiVersionsRequest{}, 1)))
@@ -154,7 +154,7 @@ func TestApplicationsBehindConnectionsAndLoad(t *testing.T) {
 }
 
 func TestPartitionsThatNoMemberReads(t *testing.T) {
-	simulate(t, nodes(1, "testing.enable=true"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "a")
 		c.consume(c.member("reader", kgo.MetadataMaxAge(time.Hour)), 1)
@@ -175,7 +175,7 @@ func TestPartitionsThatNoMemberReads(t *testing.T) {
 }
 
 func TestRejectedAndDeletedSchemas(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		send := func(method, path, body string, want int) {
 			t.Helper()
 			if status, text := c.Request(method, c.Node(1).SchemaRegistryURL()+path, body); status != want {

@@ -15,43 +15,43 @@ import (
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 )
 
-type cluster struct {
+type doctorCluster struct {
 	*clustertest.Cluster
 	t *testing.T
 }
 
-// simulate runs a test on a cluster in simulated time.
-func simulate(t *testing.T, o clustertest.Options, test func(*testing.T, cluster)) {
+// withDoctor runs a test on a cluster in simulated time.
+func withDoctor(t *testing.T, o clustertest.Options, test func(*testing.T, doctorCluster)) {
 	o.Settings = append(o.Settings, "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
-	clustertest.Run(t, o, func(t *testing.T, c *clustertest.Cluster) { test(t, cluster{c, t}) })
+	clustertest.Run(t, o, func(t *testing.T, c *clustertest.Cluster) { test(t, doctorCluster{c, t}) })
 }
 
-func nodes(n int32, settings ...string) clustertest.Options {
+func doctorNodes(n int32, settings ...string) clustertest.Options {
 	return clustertest.Options{Nodes: n, Settings: settings}
 }
 
 func withAuthorizer() clustertest.Options {
-	return nodes(1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+	return doctorNodes(1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
 }
 
 // allow also closes a resource for all that no ACL allows.
-func (c cluster) allow(on *kadm.ACLBuilder, user string, operation kadm.ACLOperation) {
+func (c doctorCluster) allow(on *kadm.ACLBuilder, user string, operation kadm.ACLOperation) {
 	c.must(c.admin().CreateACLs(c.t.Context(), on.ResourcePatternType(kadm.ACLPatternLiteral).Allow(user).AllowHosts().Operations(operation)))
 }
 
 // pass lets simulated time go by.
 func pass(d time.Duration) { <-time.After(d) }
 
-func (c cluster) must(_ any, err error) {
+func (c doctorCluster) must(_ any, err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func (c cluster) admin() *kadm.Client { return kadm.NewClient(c.Client()) }
+func (c doctorCluster) admin() *kadm.Client { return kadm.NewClient(c.Client()) }
 
-func (c cluster) produce(client *kgo.Client, topic string, records int) {
+func (c doctorCluster) produce(client *kgo.Client, topic string, records int) {
 	c.t.Helper()
 	for range records {
 		c.must(client.ProduceSync(c.t.Context(), &kgo.Record{Topic: topic, Value: []byte("x")}).First())
@@ -59,17 +59,17 @@ func (c cluster) produce(client *kgo.Client, topic string, records int) {
 }
 
 // send does not wait for the record, which may never be written.
-func (c cluster) send(topic string, bytes int) {
+func (c doctorCluster) send(topic string, bytes int) {
 	c.Client(kgo.ClientID("shop"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1)).
 		Produce(context.Background(), &kgo.Record{Topic: topic, Value: make([]byte, bytes)}, nil)
 }
 
 // member joins the group billing, which reads the topic orders.
-func (c cluster) member(id string, opts ...kgo.Opt) *kgo.Client {
+func (c doctorCluster) member(id string, opts ...kgo.Opt) *kgo.Client {
 	return c.Client(append(opts, kgo.ClientID(id), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
 }
 
-func (c cluster) consume(member *kgo.Client, records int) {
+func (c doctorCluster) consume(member *kgo.Client, records int) {
 	c.t.Helper()
 	for range records {
 		c.must(nil, member.CommitRecords(c.t.Context(), member.PollRecords(c.t.Context(), 1).Records()...))
@@ -77,7 +77,7 @@ func (c cluster) consume(member *kgo.Client, records int) {
 }
 
 // report has a line for each finding of the first running broker.
-func (c cluster) report() string {
+func (c doctorCluster) report() string {
 	c.t.Helper()
 	var r diagnosis.Report
 	began := time.Now()
@@ -98,7 +98,7 @@ func (c cluster) report() string {
 }
 
 // finds waits for a report with lines that match, in this order. Without patterns, it waits for an empty report.
-func (c cluster) finds(lines ...string) {
+func (c doctorCluster) finds(lines ...string) {
 	c.t.Helper()
 	want := regexp.MustCompile(strings.Join(lines, `(?s:.*)`))
 	c.Eventually("a report like "+want.String(), func() error {

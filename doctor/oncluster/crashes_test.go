@@ -9,7 +9,7 @@ import (
 )
 
 // runUntilKilled runs a member on one machine for ten seconds, in which the member commits some records.
-func (c cluster) runUntilKilled(address string, records int, opts ...kgo.Opt) {
+func (c doctorCluster) runUntilKilled(address string, records int, opts ...kgo.Opt) {
 	c.t.Helper()
 	machine := c.Network.Host(address)
 	member := c.member("billing-app", append(opts, kgo.Dialer(machine.DialContext))...)
@@ -19,7 +19,7 @@ func (c cluster) runUntilKilled(address string, records int, opts ...kgo.Opt) {
 	pass(time.Second)
 }
 
-func (c cluster) findsNo(check string) {
+func (c doctorCluster) findsNo(check string) {
 	c.t.Helper()
 	if report := c.report(); strings.Contains(report, check) {
 		c.t.Errorf("the report has %s:\n%s", check, report)
@@ -33,7 +33,7 @@ func TestApplicationKeepsCrashing(t *testing.T) {
 		"static":   {kgo.ServerSideBalancer(), kgo.InstanceID("one")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
 				c.produce(c.Client(), "orders", 10)
 				for range 3 {
@@ -52,7 +52,7 @@ func TestApplicationKeepsCrashing(t *testing.T) {
 func TestPoisonRecord(t *testing.T) {
 	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
 				c.produce(c.Client(), "orders", 5)
 				c.runUntilKilled("192.0.2.70", 2, opts...)
@@ -71,7 +71,7 @@ func TestPoisonRecord(t *testing.T) {
 
 // A classic static member ends in the same way in each deployment, and an application that commits rarely stays at one offset.
 func TestRestartsOfAClassicStaticMemberAreNoPoisonRecord(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 5)
 		for _, records := range []int{2, 0, 0, 0} {
@@ -83,7 +83,7 @@ func TestRestartsOfAClassicStaticMemberAreNoPoisonRecord(t *testing.T) {
 }
 
 func TestSeveralSuspectsGetNoCommandThatSkipsARecord(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1)
 		producer := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		c.produce(producer, "orders", 4)
@@ -98,7 +98,7 @@ func TestSeveralSuspectsGetNoCommandThatSkipsARecord(t *testing.T) {
 }
 
 func TestCrashesBeforeTheRecordArrived(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 1)
 		for _, records := range []int{1, 0, 0, 0} {

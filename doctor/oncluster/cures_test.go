@@ -15,7 +15,7 @@ import (
 )
 
 func TestAbandonedGroupsHideNoStoppedApplication(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 9)
 		admin := c.admin()
@@ -33,7 +33,7 @@ func TestAbandonedGroupsHideNoStoppedApplication(t *testing.T) {
 }
 
 func TestConsumerSkipsWhatRetentionHasLeft(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 20)
 		admin := c.admin()
@@ -46,7 +46,7 @@ func TestConsumerSkipsWhatRetentionHasLeft(t *testing.T) {
 }
 
 func TestRejectedPurgeIsANote(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.must(c.admin().DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {At: 5}}}))
 		c.finds(`^note client-error: A purge was rejected: OFFSET_OUT_OF_RANGE \(topic orders\) \| 1 time on broker 1, 0s ago.*\n$`)
@@ -54,7 +54,7 @@ func TestRejectedPurgeIsANote(t *testing.T) {
 }
 
 func TestDeletedTopicComesBack(t *testing.T) {
-	simulate(t, nodes(3, "default.replication.factor=3"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3, "default.replication.factor=3"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("prices", 12, 3, "cleanup.policy=compact")
 		c.must(c.admin().DeleteTopic(t.Context(), "prices"))
 		pass(time.Second) // until all brokers know
@@ -73,7 +73,7 @@ func TestDeletedTopicComesBack(t *testing.T) {
 }
 
 func TestTimeoutExplainsAFencedProducer(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		for range 3 {
 			producer := c.Client(kgo.ClientID("exporter"), kgo.TransactionalID("export"), kgo.TransactionTimeout(3*time.Second))
@@ -94,7 +94,7 @@ func TestTimeoutExplainsAFencedProducer(t *testing.T) {
 }
 
 func TestFindingsNameTheRejectedValues(t *testing.T) {
-	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+	withDoctor(t, withAuthorizer(), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.member("hasty", kgo.SessionTimeout(4*time.Second))
 		c.finds(`session.timeout.ms is 4000, and the brokers allow 6000 to 1800000 \|`)
@@ -111,7 +111,7 @@ func TestFindingsNameTheRejectedValues(t *testing.T) {
 }
 
 func TestProducerThatFlushesEachRecord(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		producer := c.Client(kgo.ClientID("shop"), kgo.ProducerLinger(0))
 		for range 2500 {
@@ -123,7 +123,7 @@ func TestProducerThatFlushesEachRecord(t *testing.T) {
 }
 
 func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 5)
 		member := c.member("reader")
@@ -143,7 +143,7 @@ func TestOnlyMemberRestartsAtOneRecord(t *testing.T) {
 }
 
 func TestLatePollsExplainAStuckGroup(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 5)
 		withoutReason := kversion.Stable() // as kafka-python leaves its group
@@ -166,28 +166,28 @@ func TestLatePollsExplainAStuckGroup(t *testing.T) {
 }
 
 // blocks returns the findings as the command and the console group them.
-func (c cluster) blocks() []diagnosis.Block {
+func (c doctorCluster) blocks() []diagnosis.Block {
 	var r diagnosis.Report
 	c.Get(1, diagnosis.ReportPath, &r)
 	return diagnosis.Blocks(r.Findings())
 }
 
 // showsOnly expects one block with one entry.
-func (c cluster) showsOnly(application, kind string) {
+func (c doctorCluster) showsOnly(application, kind string) {
 	c.t.Helper()
 	if blocks := c.blocks(); len(blocks) != 1 || len(blocks[0].Entries) != 1 || blocks[0].Name != application || blocks[0].Cause().Kind != kind {
 		c.t.Errorf("want only %s for %q, got %+v", kind, application, blocks)
 	}
 }
 
-func (c cluster) leaveTransactionOpen(topic string) {
+func (c doctorCluster) leaveTransactionOpen(topic string) {
 	producer := c.Client(kgo.ClientID("ledger"), kgo.TransactionalID("tx-7"), kgo.TransactionTimeout(10*time.Minute))
 	c.must(nil, producer.BeginTransaction())
 	c.produce(producer, topic, 3)
 }
 
 func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
-	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.Produce("orders", "a")
 		c.consume(c.member("auditor", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
@@ -215,7 +215,7 @@ func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
 		"a non-transactional record": {ends: []kgo.TransactionEndTry{kgo.TryAbort}, plain: true, blocks: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
 				c.Produce("orders", "a")
 				c.consume(c.member("auditor", kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
@@ -241,7 +241,7 @@ func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
 func TestOpenTransactionExplainsNoGroupThatIsStuckElsewhere(t *testing.T) {
 	for name, committed := range map[string]int{"before": 1, "after": 3} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
 				c.Produce("orders", "a", "b")
 				c.leaveTransactionOpen("orders")

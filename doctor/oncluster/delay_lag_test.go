@@ -9,7 +9,7 @@ import (
 )
 
 func TestWaitingRecordsAreNoLag(t *testing.T) {
-	simulate(t, nodes(1, "testing.enable=true"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
 		c.Produce("orders", "early", "early")
 		pass(5 * time.Minute)
@@ -35,7 +35,7 @@ func TestWaitingRecordsAreNoLag(t *testing.T) {
 func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
 	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
 				c.CreateTopic("of-others", 1, 1, "delivery.delay.ms=600000")
 				c.CreateTopic("first-tries", 1, 1)
@@ -60,7 +60,7 @@ func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
 
 // With an offset, such a group would read the same records after each restart.
 func TestGroupThatNeverCommitsGetsNoOffsetInADelayedTopic(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")
 		c.keepPolling(c.member("cache"))
 		pass(30 * time.Second)

@@ -15,7 +15,7 @@ import (
 )
 
 // quietFor writes to orders for some time, during which the doctor must not warn.
-func (c cluster) quietFor(d time.Duration) {
+func (c doctorCluster) quietFor(d time.Duration) {
 	c.t.Helper()
 	producer := c.Client()
 	defer producer.Close()
@@ -28,7 +28,7 @@ func (c cluster) quietFor(d time.Duration) {
 }
 
 // keepPolling reads without commits until the member is closed.
-func (c cluster) keepPolling(member *kgo.Client) *kgo.Client {
+func (c doctorCluster) keepPolling(member *kgo.Client) *kgo.Client {
 	go func() {
 		for ctx := c.t.Context(); ctx.Err() == nil; {
 			if member.PollFetches(ctx).IsClientClosed() {
@@ -41,7 +41,7 @@ func (c cluster) keepPolling(member *kgo.Client) *kgo.Client {
 
 // Kafka Streams subscribes to its repartition topics, and creates them only during its first rebalance.
 func TestTopicThatIsCreatedAfterItsConsumerStarts(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.keepPolling(c.member("shop"))
 		c.finds("^warning unknown-topic")
 		c.CreateTopic("orders", 1, 1)
@@ -50,7 +50,7 @@ func TestTopicThatIsCreatedAfterItsConsumerStarts(t *testing.T) {
 }
 
 func TestErrorsThatALinkProvokes(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		probe := func(clientID string) {
 			client := c.Client(kgo.ClientID(clientID))
@@ -75,7 +75,7 @@ func TestErrorsThatALinkProvokes(t *testing.T) {
 }
 
 func TestBatchJobThatIsThenRetired(t *testing.T) {
-	simulate(t, nodes(3), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3, "retention.ms=300000")
 		for range 5 {
 			c.quietFor(30 * time.Second)
@@ -91,7 +91,7 @@ func TestBatchJobThatIsThenRetired(t *testing.T) {
 func TestDeploymentsOfMembersWithOneClientID(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
-			simulate(t, nodes(1), func(t *testing.T, c cluster) {
+			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 4, 1)
 				members := make([]*kgo.Client, 4)
 				for range 4 {
@@ -113,7 +113,7 @@ func TestDeploymentsOfMembersWithOneClientID(t *testing.T) {
 }
 
 func TestSinkThatCommitsRarely(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "first")
 		sink := c.member("sink")
@@ -126,7 +126,7 @@ func TestSinkThatCommitsRarely(t *testing.T) {
 }
 
 func TestReaderOfAPurgedTopic(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 5)
 		c.consume(c.member("reader"), 1)
@@ -137,7 +137,7 @@ func TestReaderOfAPurgedTopic(t *testing.T) {
 
 // Some libraries commit the offset of the last processed record instead of the next one, so their lag never falls below 1.
 func TestConsumerThatCommitsOneOffsetLess(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1, "retention.ms=600000")
 		producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		member := c.keepPolling(c.member("reader"))
@@ -165,7 +165,7 @@ func TestConsumerThatCommitsOneOffsetLess(t *testing.T) {
 }
 
 func TestProducerWhoseRetrySucceeds(t *testing.T) {
-	simulate(t, nodes(1, "testing.enable=true"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		const fault = `{"api":"Produce","error":"NOT_ENOUGH_REPLICAS","times":1}`
 		for _, severity := range []string{"note", "note", "warning"} {
@@ -183,7 +183,7 @@ func TestProducerWhoseRetrySucceeds(t *testing.T) {
 
 // A Kafka Connect worker rejoins its group for each change of a connector.
 func TestWorkerThatRejoins(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		keepRejoining := func(member *kgo.Client) {
 			for range 8 {

@@ -11,7 +11,7 @@ import (
 )
 
 // worker is the only member of the share group mailer, which has these settings and reads three records from the topic jobs.
-func (c cluster) worker(settings map[string]string) *kgo.Client {
+func (c doctorCluster) worker(settings map[string]string) *kgo.Client {
 	c.t.Helper()
 	c.CreateTopic("jobs", 1, 1)
 	c.produce(c.Client(), "jobs", 3)
@@ -27,7 +27,7 @@ func (c cluster) worker(settings map[string]string) *kgo.Client {
 }
 
 // failAt releases the record at an offset at each of its five deliveries, accepts the others, and returns the waits in between.
-func (c cluster) failAt(worker *kgo.Client, offset int64) (waits []time.Duration) {
+func (c doctorCluster) failAt(worker *kgo.Client, offset int64) (waits []time.Duration) {
 	c.t.Helper()
 	var released time.Time
 	for len(waits) < 4 {
@@ -51,7 +51,7 @@ func (c cluster) failAt(worker *kgo.Client, offset int64) (waits []time.Duration
 const oneShareShard = "share.coordinator.state.topic.num.partitions=1"
 
 func TestRecordUsesUpItsDeliveries(t *testing.T) {
-	simulate(t, nodes(1, oneShareShard), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, oneShareShard), func(t *testing.T, c doctorCluster) {
 		const s = time.Second
 		if waits := c.failAt(c.worker(map[string]string{}), 1); !slices.Equal(waits, []time.Duration{2 * s, 4 * s, 8 * s, 16 * s}) {
 			t.Errorf("the record has waited for %v", waits)
@@ -64,7 +64,7 @@ func TestRecordUsesUpItsDeliveries(t *testing.T) {
 }
 
 func TestRecordGoesToTheDeadLetterQueue(t *testing.T) {
-	simulate(t, nodes(1, oneShareShard, "errors.deadletterqueue.auto.create.topics.enable=true"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, oneShareShard, "errors.deadletterqueue.auto.create.topics.enable=true"), func(t *testing.T, c doctorCluster) {
 		c.failAt(c.worker(map[string]string{"errors.deadletterqueue.topic.name": "dlq.jobs", "share.release.backoff.mode": "off"}), 1)
 		c.Read("dlq.jobs", 1)
 		c.finds("^note share-deliveries: Share group mailer has given up 1 record of jobs for its dead-letter queue .* Offsets: 1 of jobs-0")
@@ -72,14 +72,14 @@ func TestRecordGoesToTheDeadLetterQueue(t *testing.T) {
 }
 
 func TestDeadLetterQueueIsMissing(t *testing.T) {
-	simulate(t, nodes(1, oneShareShard), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, oneShareShard), func(t *testing.T, c doctorCluster) {
 		c.failAt(c.worker(map[string]string{"errors.deadletterqueue.topic.name": "dlq.jobs", "share.release.backoff.mode": "off"}), 2)
 		c.finds("^warning share-deliveries: Share group mailer has archived 1 record of jobs without writing .* Offsets: 2 of jobs-0")
 	})
 }
 
 func TestLocksExpire(t *testing.T) {
-	simulate(t, nodes(1, oneShareShard), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, oneShareShard), func(t *testing.T, c doctorCluster) {
 		slow := c.worker(map[string]string{})
 		c.must(nil, slow.PollFetches(t.Context()).Err())
 		pass(31 * time.Second)

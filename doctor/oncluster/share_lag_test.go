@@ -12,7 +12,7 @@ import (
 )
 
 // shareWorker joins the share group billing, which reads the topic orders from its start.
-func (c cluster) shareWorker() *kgo.Client {
+func (c doctorCluster) shareWorker() *kgo.Client {
 	earliest := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "share.auto.offset.reset", Value: new("earliest")}
 	alter := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "billing", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{earliest}},
@@ -22,7 +22,7 @@ func (c cluster) shareWorker() *kgo.Client {
 }
 
 // finishExcept takes records, and accepts them except for some offsets, which it releases.
-func (c cluster) finishExcept(worker *kgo.Client, records int, released ...int64) {
+func (c doctorCluster) finishExcept(worker *kgo.Client, records int, released ...int64) {
 	c.t.Helper()
 	for records > 0 {
 		for _, r := range worker.PollFetches(c.t.Context()).Records() {
@@ -37,7 +37,7 @@ func (c cluster) finishExcept(worker *kgo.Client, records int, released ...int64
 }
 
 func TestLagOfAShareGroup(t *testing.T) {
-	simulate(t, nodes(3, "share.coordinator.state.topic.num.partitions=3"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(3, "share.coordinator.state.topic.num.partitions=3"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.produce(c.Client(), "orders", 5)
 		worker := c.shareWorker()
@@ -64,7 +64,7 @@ func TestLagOfAShareGroup(t *testing.T) {
 }
 
 func TestShareGroupThatFinishesNothing(t *testing.T) {
-	simulate(t, nodes(1, "share.coordinator.state.topic.num.partitions=1"), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1, "share.coordinator.state.topic.num.partitions=1"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 1)
 		worker := c.shareWorker()

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTopicsThatBreakARule(t *testing.T) {
-	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+	withDoctor(t, withAuthorizer(), func(t *testing.T, c doctorCluster) {
 		set := func(key, value string) {
 			c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}))
 		}
@@ -32,14 +32,14 @@ func TestTopicsThatBreakARule(t *testing.T) {
 }
 
 func TestSettingOfAPlugInIsOnlyANote(t *testing.T) {
-	simulate(t, nodes(1), func(t *testing.T, c cluster) {
+	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "topic.rule.max.partitions", Value: new("12")}}))
 		c.finds("^note topic-rule: The setting topic.rule.max.partitions is not")
 	})
 }
 
 func TestRulesWithoutEffect(t *testing.T) {
-	simulate(t, withAuthorizer(), func(t *testing.T, c cluster) {
+	withDoctor(t, withAuthorizer(), func(t *testing.T, c doctorCluster) {
 		set := func(key, value string) {
 			c.must(c.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}))
 		}

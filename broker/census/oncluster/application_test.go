@@ -132,8 +132,8 @@ func (a *careless) repeat(step func(*careless) outcomes, count int, pause time.D
 	return all
 }
 
-// work is what another application does: it writes to the topic orders, and commits.
-func work(t *testing.T, client *kgo.Client, group string) {
+// workAsApplication is what another application does: it writes to the topic orders, and commits.
+func workAsApplication(t *testing.T, client *kgo.Client, group string) {
 	t.Helper()
 	record, err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).First()
 	if err == nil {

@@ -29,7 +29,7 @@ func TestRealSize(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	work(t, c.client(), "billing")
+	workAsApplication(t, c.client(), "billing")
 	const producersFit, groupsFit = processLimit / producerWeight, 3 * processLimit / groupWeight
 
 	c.flood("producers", (*careless).produce, *overload*producersFit)
@@ -37,9 +37,9 @@ func TestRealSize(t *testing.T) {
 	c.flood("groups beside the producers", (*careless).commitInNewGroup, *overload*groupsFit/10)
 	c.playFailures()
 	c.wantGate("closed", (*careless).produce)
-	time.Sleep(tick)
-	setExpiration(t, c.client(), tick)
-	time.Sleep(2 * tick)
+	time.Sleep(censusTick)
+	setExpiration(t, c.client(), censusTick)
+	time.Sleep(2 * censusTick)
 	c.wantGate("open", (*careless).produce)
 	c.wantWithinLimit("the producers have expired")
 
@@ -51,7 +51,7 @@ func TestRealSize(t *testing.T) {
 	c.flood("more groups", (*careless).commitInNewGroup, (*overload-1.2)*groupsFit)
 	c.wantGate("closed", (*careless).commitInNewGroup)
 	deleted := deleteReports(t, c.client())
-	time.Sleep(tick)
+	time.Sleep(censusTick)
 	c.wantGate("open", (*careless).commitInNewGroup)
 	c.wantWithinLimit(fmt.Sprint(deleted, " groups are deleted"))
 }
@@ -67,7 +67,7 @@ func (c *processes) flood(what string, step func(*careless) outcomes, count floa
 	}
 	for i := 0; len(results) < workers; i++ {
 		client := c.client()
-		work(c.t, client, fmt.Sprint("billing-", i))
+		workAsApplication(c.t, client, fmt.Sprint("billing-", i))
 		client.Close()
 		time.Sleep(time.Second)
 	}
@@ -94,17 +94,17 @@ func (c *processes) playFailures() {
 	c.settle("node 3 is lost")
 	c.kill(1, 2)
 	c.start(1)
-	time.Sleep(tick)
+	time.Sleep(censusTick)
 	c.start(2)
-	time.Sleep(tick)
+	time.Sleep(censusTick)
 	c.start(3)
 	c.settle("all were killed, and started one after the other")
 }
 
 // settle leaves time for elections, for loading, and for a sample of the lag.
 func (c *processes) settle(what string) {
-	time.Sleep(2 * tick)
-	work(c.t, c.client(), "billing")
+	time.Sleep(2 * censusTick)
+	workAsApplication(c.t, c.client(), "billing")
 	c.wantWithinLimit(what)
 }
 
@@ -112,7 +112,7 @@ func (c *processes) electPreferredLeaders() {
 	if _, err := kadm.NewClient(c.client()).ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, nil); err != nil {
 		c.t.Fatal(err)
 	}
-	time.Sleep(tick)
+	time.Sleep(censusTick)
 }
 
 func (c *processes) scrape() {

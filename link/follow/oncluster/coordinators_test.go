@@ -17,7 +17,6 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/share"
-	"github.com/gregor-broker/gregor/coordinator/txn/driver"
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
@@ -171,7 +170,7 @@ func cutUnevenly(f *following) {
 	p = begin("behind", 11)                                                                 // P3
 	q := begin("decided", 12)                                                               // P4
 	s.Produce(11, new("unknown"), transcript.ProducerID{ID: 999, Epoch: 0}, 0, true, "a:0") // P5
-	clustertest.Part[*driver.Markers](f.source, "markers").Close()
+	f.source.Markers.Close()
 	s.End(5, "decided", q, true)
 	s.End(3, "behind", p, true)
 	s.Markers(1, p, true, 0, 0, "a:0", "a:1")

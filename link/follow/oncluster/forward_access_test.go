@@ -155,7 +155,7 @@ func TestWhatALinkNeverForwards(t *testing.T) {
 
 		f.must(f.setForwarding(openRisks...))
 		for _, topic := range []string{metadata.OffsetsTopic, metadata.SchemasTopic} {
-			f.sendAs("__admin_client", produceRequest(topic, -1, batchOf(-1, "a")))
+			f.sendAs("__admin_client", produceRequest(topic, -1, sequencedBatch(-1, "a")))
 			f.wantError(kerr.NotEnoughReplicas, "internal topics")
 		}
 		f.wantSent(0)

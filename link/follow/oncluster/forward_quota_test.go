@@ -37,7 +37,7 @@ func (f *forwarding) limit(n *clustertest.Node, clientID string, bytesPerSecond 
 // exceedQuota writes the record at offset 0, and checks that its producer is told to wait.
 func (f *forwarding) exceedQuota() {
 	f.t.Helper()
-	f.send(batchOf(-1, burst))
+	f.send(sequencedBatch(-1, burst))
 	resp := &kmsg.ProduceResponse{Version: 9}
 	_, err := protocol.ReadResponse(readFrame(f.conn)[4:], resp)
 	f.must(err)
@@ -51,7 +51,7 @@ func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
 		"later batches wait, and are written once and in their order": func(f *forwarding) {
 			f.exceedQuota()
 			began := time.Now()
-			f.send(batchOf(-1, "a"), batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "a"), sequencedBatch(-1, "b"))
 			f.troubled("", "producer_byte_rate")
 			f.wantSent(1)
 			if f.wantOffsets(1, 2); time.Since(began) < 35*time.Second {
@@ -62,7 +62,7 @@ func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
 		},
 		"batches that are in the socket already do not time out": func(f *forwarding) {
 			f.roundTrip.Store(int64(100 * time.Millisecond))
-			f.send(batchOf(-1, burst), batchOf(-1, burst), batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, burst), sequencedBatch(-1, burst), sequencedBatch(-1, "a"))
 			f.wantOffsets(0, 1, 2)
 			f.wantSent(3)
 		},
@@ -74,28 +74,28 @@ func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
 			f.exceedQuota()
 			began := time.Now()
 			f.conn = f.cluster.Dial(f.here.Addr(""))
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			if f.wantOffsets(1); time.Since(began) > 5*time.Second {
 				f.t.Errorf("it has waited for %v without being told", time.Since(began))
 			}
 		},
 		"a producer that has gone will send its backlog again": func(f *forwarding) {
 			f.exceedQuota()
-			smaller := batchOf(-1, burst[:20_000])
-			f.send(smaller, smaller, batchOf(-1, "a")) // on this network, only the second response reveals the close
+			smaller := sequencedBatch(-1, burst[:20_000])
+			f.send(smaller, smaller, sequencedBatch(-1, "a")) // on this network, only the second response reveals the close
 			f.must(f.conn.Close())
 			f.troubled("orders", "has disconnected")
 			f.wantSent(3)
 		},
 		"a waiting batch with acks=0 outlasts its connection": func(f *forwarding) {
 			f.exceedQuota()
-			f.sendAs("checkout", produceRequest("orders", 0, batchOf(-1, "a")))
+			f.sendAs("checkout", produceRequest("orders", 0, sequencedBatch(-1, "a")))
 			f.must(f.conn.Close())
 			f.reaches("orders", 2)
 		},
 		"a pause withdraws the waiting batches": func(f *forwarding) {
 			f.exceedQuota()
-			f.send(batchOf(-1, "a"), batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "a"), sequencedBatch(-1, "b"))
 			f.setPaused(true)
 			f.wantError(kerr.NotEnoughReplicas, "has not forwarded")
 			f.wantError(kerr.NotEnoughReplicas, "has not forwarded")
@@ -103,7 +103,7 @@ func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
 		},
 		"the cutover does not wait for the quota": func(f *forwarding) {
 			f.exceedQuota()
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.mustSwitch()
 			f.wantError(kerr.NotEnoughReplicas, "has not forwarded")
 			f.wantSent(1)
@@ -124,9 +124,9 @@ func TestBacklogInTheSourcesSocketEndsWithItsProducer(t *testing.T) {
 		f := newForwarding(t, c)
 		f.limitLink()
 		f.roundTrip.Store(int64(100 * time.Millisecond))
-		f.send(batchOf(-1, burst))
+		f.send(sequencedBatch(-1, burst))
 		for range backlog {
-			f.send(batchOf(-1, burst[:15_000]))
+			f.send(sequencedBatch(-1, burst[:15_000]))
 		}
 		f.awaitSent(1 + backlog)
 		f.wantOffsets(0)
@@ -138,7 +138,7 @@ func TestBacklogInTheSourcesSocketEndsWithItsProducer(t *testing.T) {
 		}
 		f.conn = c.Dial(f.here.Addr(""))
 		end := f.offsets("orders").HighWatermark
-		f.send(batchOf(-1, "a"))
+		f.send(sequencedBatch(-1, "a"))
 		f.wantOffsets(end)
 		f.mustSwitch()
 	})
@@ -151,7 +151,7 @@ func TestBacklogForASlowSourceDoesNotTimeOut(t *testing.T) {
 		f := newForwarding(t, c)
 		f.produceDelay.Store(int64(time.Second))
 		for n := range requests {
-			f.send(batchOf(-1, fmt.Sprint(n)))
+			f.send(sequencedBatch(-1, fmt.Sprint(n)))
 		}
 		for n := range int64(requests) {
 			f.wantOffsets(n)

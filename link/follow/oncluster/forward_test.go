@@ -44,8 +44,8 @@ func newForwarding(t *testing.T, c *clustertest.Cluster, topicSettings ...string
 	return f
 }
 
-// batchOf has one record. A negative sequence stands for a producer without idempotence.
-func batchOf(sequence int32, value string) []byte {
+// sequencedBatch has one record. A negative sequence stands for a producer without idempotence.
+func sequencedBatch(sequence int32, value string) []byte {
 	params := protocol.BatchParams{LeaderEpoch: -1, BaseTimestamp: time.Now().UnixMilli()}
 	if sequence >= 0 {
 		params.Producer = &protocol.Producer{ID: 1 << 41, BaseSequence: sequence}
@@ -122,7 +122,7 @@ func TestForwardedBatchesThatTheSourceRewrites(t *testing.T) {
 	for _, settings := range []string{"", "message.timestamp.type=LogAppendTime", "compression.type=gzip", "compression.type=lz4 message.timestamp.type=LogAppendTime"} {
 		clustertest.RunCase(t, settings, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newForwarding(t, c, strings.Fields(settings)...)
-			f.send(batchOf(0, "a"), batchOf(-1, "b"), batchOf(0, "a"), batchOf(1, "c"))
+			f.send(sequencedBatch(0, "a"), sequencedBatch(-1, "b"), sequencedBatch(0, "a"), sequencedBatch(1, "c"))
 			f.wantOffsets(0, 1, 0)
 			if last := f.response(); last.BaseOffset != 2 || (last.LogAppendTime > 0) != strings.Contains(settings, "LogAppendTime") {
 				t.Fatalf("%+v", last)
@@ -136,11 +136,11 @@ func TestForwardedBatchesThatTheSourceRewrites(t *testing.T) {
 func TestForwarding(t *testing.T) {
 	for name, play := range map[string]func(*forwarding){
 		"requests are in flight together, and wait for the mirror": func(f *forwarding) {
-			f.send(batchOf(0, "a"))
+			f.send(sequencedBatch(0, "a"))
 			f.wantOffsets(0)
 			f.fetchDelay.Store(int64(300 * time.Millisecond))
 			for sequence := range int32(5) {
-				f.send(batchOf(1+sequence, strings.Repeat("x", 1_000_000))) // the clients' default limit
+				f.send(sequencedBatch(1+sequence, strings.Repeat("x", 1_000_000))) // the clients' default limit
 			}
 			if f.awaitSent(6); f.offsets("orders").HighWatermark > 1 {
 				f.t.Error("a request has waited for the response to an earlier request")
@@ -150,9 +150,9 @@ func TestForwarding(t *testing.T) {
 			}
 		},
 		"an offset with another batch is no proof": func(f *forwarding) {
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.wantOffsets(0)
-			for _, batch := range [][]byte{batchOf(-1, "b"), batchOf(0, "a")} {
+			for _, batch := range [][]byte{sequencedBatch(-1, "b"), sequencedBatch(0, "a")} {
 				f.onProduced.Store(new(func(p *kmsg.ProduceResponseTopicPartition) bool { p.BaseOffset = 0; return true }))
 				f.send(batch)
 				f.wantError(kerr.RequestTimedOut, "other records")
@@ -160,7 +160,7 @@ func TestForwarding(t *testing.T) {
 		},
 		"a batch that was deleted before the response came": func(f *forwarding) {
 			f.produceDelay.Store(int64(5 * time.Second))
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.reaches("orders", 1)
 			_, err := f.admin(f.source).DeleteRecords(f.ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
 			f.must(err)
@@ -170,52 +170,52 @@ func TestForwarding(t *testing.T) {
 		},
 		"a batch whose response is lost is not sent again": func(f *forwarding) {
 			f.onProduced.Store(new(func(*kmsg.ProduceResponseTopicPartition) bool { return false }))
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.wantError(kerr.RequestTimedOut, "has not responded")
-			f.send(batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "b"))
 			f.wantOffsets(1)
 			f.wantSent(2)
 		},
 		"a source that hangs": func(f *forwarding) {
 			f.produceDelay.Store(int64(time.Minute))
-			f.send(batchOf(0, "a"))
+			f.send(sequencedBatch(0, "a"))
 			f.wantError(kerr.RequestTimedOut, "has not responded")
 			f.troubled("orders", "did not respond in time")
 		},
 		"a lost source": func(f *forwarding) {
 			f.source.Stop()
-			f.send(batchOf(0, "a"))
+			f.send(sequencedBatch(0, "a"))
 			f.wantError(kerr.NotEnoughReplicas, "has not forwarded")
 		},
 		"a pause finishes the batches in flight, and no batch overtakes a rejected one": func(f *forwarding) {
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.wantOffsets(0)
 			f.fetchDelay.Store(int64(time.Second))
-			f.send(batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "b"))
 			f.awaitSent(2)
 			f.setPaused(true)
 			f.wantOffsets(1)
-			f.send(batchOf(0, "c"))
+			f.send(sequencedBatch(0, "c"))
 			f.wantError(kerr.NotEnoughReplicas, "paused")
 			f.resume()
-			f.send(batchOf(1, "d"))
+			f.send(sequencedBatch(1, "d"))
 			f.wantError(kerr.NotEnoughReplicas, "")
 			f.wantSent(2)
-			f.send(batchOf(0, "c"), batchOf(1, "d"))
+			f.send(sequencedBatch(0, "c"), sequencedBatch(1, "d"))
 			f.wantOffsets(2, 3)
 		},
 		"a mirror that is far behind": func(f *forwarding) {
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.wantOffsets(0)
 			f.fetchDelay.Store(int64(time.Minute))
 			f.until("the lag", func(st *follow.Status) bool { return st.SecondsBehind > 5 })
-			f.send(batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "b"))
 			f.wantError(kerr.NotEnoughReplicas, "behind")
 			f.wantSent(1)
 		},
 		"the source's verdict on a batch reaches the producer": func(f *forwarding) {
 			f.must(f.configure(f.source, "orders", "max.message.bytes=200"))
-			f.send(batchOf(0, "a"), batchOf(7, "b"), batchOf(-1, strings.Repeat("x", 300)), []byte("no batch"))
+			f.send(sequencedBatch(0, "a"), sequencedBatch(7, "b"), sequencedBatch(-1, strings.Repeat("x", 300)), []byte("no batch"))
 			f.wantOffsets(0)
 			f.wantError(kerr.OutOfOrderSequenceNumber, "")
 			f.wantError(kerr.MessageTooLarge, "")
@@ -226,23 +226,23 @@ func TestForwarding(t *testing.T) {
 			var values []string
 			for n := range 600 {
 				values = append(values, fmt.Sprint(n))
-				f.sendAs("metrics", produceRequest("orders", 0, batchOf(-1, values[n])))
+				f.sendAs("metrics", produceRequest("orders", 0, sequencedBatch(-1, values[n])))
 			}
 			f.reaches("orders", 600)
 			f.source.WantValues("orders", values...)
 		},
 		"the cutover waits for a batch in flight, and the producer continues": func(f *forwarding) {
 			f.produceDelay.Store(int64(6 * time.Second))
-			f.send(batchOf(0, "a"))
+			f.send(sequencedBatch(0, "a"))
 			f.awaitSent(1)
 			f.mustSwitch()
-			f.send(batchOf(0, "a"), batchOf(1, "b"))
+			f.send(sequencedBatch(0, "a"), sequencedBatch(1, "b"))
 			f.wantOffsets(0, 0, 1)
 			f.wantSent(1)
 		},
 		"a forgotten producer at the source does not stop the moved producers": func(f *forwarding) {
 			f.source.Produce("orders", "direct")
-			f.send(batchOf(-1, "moved"))
+			f.send(sequencedBatch(-1, "moved"))
 			f.wantOffsets(1)
 			f.source.Produce("orders", "direct") // the link may have taken the first record for a part of its first copy
 			f.until("the direct write", func(st *follow.Status) bool { return slices.Contains(st.Migration.TopicsWrittenAtSource, "orders") })
@@ -274,7 +274,7 @@ func TestForwarding(t *testing.T) {
 			f.wantSent(0)
 		},
 		"the status tells forwarded writes from direct writes": func(f *forwarding) {
-			f.send(batchOf(0, "a"), batchOf(-1, "b"))
+			f.send(sequencedBatch(0, "a"), sequencedBatch(-1, "b"))
 			f.wantOffsets(0, 1)
 			want := []follow.ForwardedProducer{{Principal: "User:ANONYMOUS", ClientID: "checkout", Topic: "orders"}}
 			if m := f.migration(); !slices.Equal(m.ForwardedProducers, want) || len(m.TopicsWrittenAtSource) > 0 || f.here.Follow().Figures().ForwardedBatches != 2 {
@@ -309,11 +309,11 @@ func (f *following) rejected(err error, words string) {
 func TestForwardedBatchThatIsCompactedAway(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Settings: []string{"log.cleaner.backoff.ms=100"}}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newForwarding(t, c, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
-		first := batchOf(0, "a")
-		f.send(first, batchOf(1, "b"))
+		first := sequencedBatch(0, "a")
+		f.send(first, sequencedBatch(1, "b"))
 		f.wantOffsets(0, 1)
 		c.Eventually("compaction", func() error {
-			f.send(batchOf(-1, "later"))
+			f.send(sequencedBatch(-1, "later"))
 			f.response()
 			return clustertest.Contains(c.Read("orders", 1)[0], "later")
 		})
@@ -336,15 +336,15 @@ func TestPlannedLeaderChangeWaitsForForwardedBatches(t *testing.T) {
 			f := newForwarding(t, c)
 			leader := func() int32 { return c.Image().Topic("orders").Partitions[0].Leader }
 			f.conn = c.Dial(c.Node(leader()).Addr(""))
-			f.send(batchOf(-1, "a"))
+			f.send(sequencedBatch(-1, "a"))
 			f.wantOffsets(0)
 			f.fetchDelay.Store(int64(700 * time.Millisecond))
-			f.send(batchOf(-1, "b"))
+			f.send(sequencedBatch(-1, "b"))
 			f.awaitSent(2)
 			change(f, leader())
 			f.wantOffsets(1)
 			f.conn = c.Dial(c.Node(leader()).Addr(""))
-			f.send(batchOf(-1, "c"))
+			f.send(sequencedBatch(-1, "c"))
 			f.wantOffsets(2)
 		})
 	}
@@ -369,7 +369,7 @@ func TestRoundTripsOfForwarding(t *testing.T) {
 					began = time.Now()
 				}
 				for ; sent < acknowledged+c.inFlight; sent++ {
-					f.send(batchOf(sent, value))
+					f.send(sequencedBatch(sent, value))
 				}
 				f.wantOffsets(int64(acknowledged))
 			}
@@ -385,7 +385,7 @@ func TestForwardingHasBoundedMemory(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newForwarding(t, c, "max.message.bytes=100")
 		f.produceDelay.Store(int64(time.Minute))
-		large := batchOf(-1, strings.Repeat("x", 13<<20))
+		large := sequencedBatch(-1, strings.Repeat("x", 13<<20))
 		for n := range int32(5) {
 			f.awaitSent(n)
 			f.conn = c.Dial(f.here.Addr(""))

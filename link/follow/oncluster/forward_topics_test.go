@@ -175,7 +175,7 @@ func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
 		"a moved producer waits instead of failing": func(f *forwarding) {
 			f.createAgain("x")
 			time.Sleep(2 * time.Second) // simulated time: the batch arrives while the mirror stays empty
-			f.send(batchOf(-1, "y"))
+			f.send(sequencedBatch(-1, "y"))
 			f.wantOffsets(1)
 		},
 		"a stopped group keeps no offset of the old topic": func(f *forwarding) {

@@ -88,7 +88,7 @@ func TestStandbyKeepsTheRecordsThatItsSourceHasLost(t *testing.T) {
 		},
 		"nothing is forwarded": func(f *following) {
 			moved := &forwarding{following: f, conn: f.cluster.Dial(f.cluster.Node(f.cluster.Image().Topic("orders").Partitions[0].Leader).Addr(""))}
-			moved.send(batchOf(-1, "x"))
+			moved.send(sequencedBatch(-1, "x"))
 			moved.wantError(kerr.NotEnoughReplicas, "has stopped")
 		},
 		"the doctor names both ways": func(f *following) {

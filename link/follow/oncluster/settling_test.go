@@ -83,11 +83,11 @@ func TestSettlingIsInterruptedAfterEachWrite(t *testing.T) {
 				if !slices.Equal(left, all[i:]) || !maps.Equal(verdict.Committed, first.Committed) || !maps.Equal(verdict.Epochs, first.Epochs) {
 					t.Fatalf("after %d markers: %+v, %+v; at first: %+v, %+v", i, left, verdict, all, first)
 				}
-				f.must(clustertest.Part[*reconcile.Reconciler](f.here, "reconciler").EndAll(f.ctx, reconcile.OfLink(img), img, all[:i+1])) // those before once more
+				f.must(f.here.Reconciler.EndAll(f.ctx, reconcile.OfLink(img), img, all[:i+1])) // those before once more
 			}
 			for shard := range img.Topic(metadata.TransactionsTopic).Followed() {
 				_, verdict := judge()
-				f.must(clustertest.Part[*reconcile.Reconciler](f.here, "reconciler").SendVerdict(f.ctx, img, map[int32][]int32{f.here.ID(): {shard}}, verdict))
+				f.must(f.here.Reconciler.SendVerdict(f.ctx, img, map[int32][]int32{f.here.ID(): {shard}}, verdict))
 			}
 			for _, want := range []int{1, 0} {
 				if aborted, lowered, err := cutoverOf(f.here).Settle(f.ctx, cuts); aborted != 0 || lowered != want || err != nil {

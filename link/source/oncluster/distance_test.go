@@ -21,7 +21,7 @@ func TestDistanceKnowsOnlyASendBufferThatApplies(t *testing.T) {
 		0:      brokertest.Start(t),
 		102400: brokertest.Start(t, brokertest.With("socket.send.buffer.bytes", "102400")),
 	} {
-		s := open(t, source.Options{Servers: []string{b.Addr()}})
+		s := openSource(t, source.Options{Servers: []string{b.Addr()}})
 		if got := must(s.Distance(t.Context(), must(s.Refresh(t.Context())).Brokers[0])); got.SendBuffer != want {
 			t.Errorf("got %+v, want a buffer of %d", got, want)
 		}
@@ -44,9 +44,9 @@ func TestBoundsOfOneResponseShareTheirRequests(t *testing.T) {
 	const partitions = 20
 	ctx, b := t.Context(), brokertest.Start(t)
 	b.CreateTopic("orders", partitions)
-	produce(t, client(t, b), "orders", 3)
+	produceAtSource(t, sourceClient(t, b), "orders", 3)
 	var requests atomic.Int32
-	s := open(t, source.Options{Servers: []string{b.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	s := openSource(t, source.Options{Servers: []string{b.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		return countingConn{conn, &requests}, err
 	}})
@@ -55,7 +55,7 @@ func TestBoundsOfOneResponseShareTheirRequests(t *testing.T) {
 	defer l.Close()
 	req := &replication.FetchRequest{MaxBytes: 1 << 20}
 	for index := range int32(partitions) {
-		req.Partitions = append(req.Partitions, from(metadata.PartitionID{Topic: orders.ID, Partition: index}, 100, -1).Partitions...)
+		req.Partitions = append(req.Partitions, readFrom(metadata.PartitionID{Topic: orders.ID, Partition: index}, 100, -1).Partitions...)
 	}
 	for _, wantEnd := range []int64{3, 4} { // each fetch begins anew
 		var resp replication.FetchResponse
@@ -70,6 +70,6 @@ func TestBoundsOfOneResponseShareTheirRequests(t *testing.T) {
 		if n := requests.Load(); len(resp.Partitions) != partitions || n > 3 {
 			t.Errorf("%d partitions took %d requests", len(resp.Partitions), n)
 		}
-		produce(t, client(t, b), "orders", 1)
+		produceAtSource(t, sourceClient(t, b), "orders", 1)
 	}
 }

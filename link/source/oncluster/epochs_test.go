@@ -30,8 +30,8 @@ func FuzzEpochEnd(f *testing.F) {
 	f.Add(protocol.AppendResponse(nil, 0, &kmsg.OffsetForLeaderEpochResponse{Version: 4, Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Partitions: ends}}})[8:])
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			b := &broker{cluster: "old", hosts: map[int32]string{1: "a"}, topics: orders(ordersID, 1, 5), fetchVersion: 17}
-			s := open(t, source.Options{Servers: []string{"a:9092"}, Dial: everywhere(func(key, version int16, _ []byte) []byte {
+			b := &sourceBroker{cluster: "old", hosts: map[int32]string{1: "a"}, topics: sourceOrders(ordersID, 1, 5), fetchVersion: 17}
+			s := openSource(t, source.Options{Servers: []string{"a:9092"}, Dial: everywhere(func(key, version int16, _ []byte) []byte {
 				if key == int16(kmsg.OffsetForLeaderEpoch) {
 					return answer
 				}

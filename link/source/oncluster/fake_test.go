@@ -16,7 +16,7 @@ func pipeTo(answer answerer) net.Conn {
 	go func() {
 		defer theirs.Close()
 		for {
-			frame, err := readFrame(theirs)
+			frame, err := readFrameBody(theirs)
 			if err != nil {
 				return
 			}
@@ -33,7 +33,7 @@ func everywhere(answer answerer) func(context.Context, string, string) (net.Conn
 	return func(context.Context, string, string) (net.Conn, error) { return pipeTo(answer), nil }
 }
 
-func readFrame(r io.Reader) ([]byte, error) {
+func readFrameBody(r io.Reader) ([]byte, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return nil, err

@@ -26,8 +26,8 @@ var (
 	orders0  = metadata.PartitionID{Topic: ordersID}
 )
 
-// broker is what a fake broker believes, and how it behaves. A test changes it between questions.
-type broker struct {
+// sourceBroker is what a fake broker believes, and how it behaves. A test changes it between questions.
+type sourceBroker struct {
 	cluster string
 	hosts   map[int32]string
 	topics  []source.Topic
@@ -45,37 +45,37 @@ type broker struct {
 	epochs []replication.EpochEnd
 }
 
-// network has brokers by their hosts.
-type network struct {
+// sourceNetwork has brokers by their hosts.
+type sourceNetwork struct {
 	sync.Mutex
-	at    map[string]*broker
+	at    map[string]*sourceBroker
 	conns map[string][]net.Conn
 }
 
 // threeBrokers are a, b and c. The first leads the one partition of "orders", in epoch 5.
-func threeBrokers(t *testing.T) (*network, *source.Source) {
-	n := &network{at: map[string]*broker{}, conns: map[string][]net.Conn{}}
+func threeBrokers(t *testing.T) (*sourceNetwork, *source.Source) {
+	n := &sourceNetwork{at: map[string]*sourceBroker{}, conns: map[string][]net.Conn{}}
 	for _, host := range []string{"a", "b", "c"} {
-		n.at[host] = &broker{cluster: "old", hosts: map[int32]string{1: "a", 2: "b", 3: "c"}, topics: orders(ordersID, 1, 5), fetchVersion: 17}
+		n.at[host] = &sourceBroker{cluster: "old", hosts: map[int32]string{1: "a", 2: "b", 3: "c"}, topics: sourceOrders(ordersID, 1, 5), fetchVersion: 17}
 	}
 	n.at["bootstrap"] = n.at["a"]
-	s := open(t, source.Options{Servers: []string{"bootstrap:9092"}, Dial: n.dial})
+	s := openSource(t, source.Options{Servers: []string{"bootstrap:9092"}, Dial: n.dial})
 	must(s.Refresh(t.Context()))
 	return n, s
 }
 
-func orders(id metadata.ID, leader, epoch int32) []source.Topic {
+func sourceOrders(id metadata.ID, leader, epoch int32) []source.Topic {
 	return []source.Topic{{Name: "orders", ID: id, Partitions: []source.Partition{{Leader: leader, LeaderEpoch: epoch}}}}
 }
 
-func (n *network) change(do func()) {
+func (n *sourceNetwork) change(do func()) {
 	n.Lock()
 	defer n.Unlock()
 	do()
 }
 
 // replace stops the brokers at some hosts, and starts another broker there unless by is nil.
-func (n *network) replace(by *broker, hosts ...string) {
+func (n *sourceNetwork) replace(by *sourceBroker, hosts ...string) {
 	n.change(func() {
 		for _, host := range hosts {
 			for _, c := range n.conns[host] {
@@ -87,7 +87,7 @@ func (n *network) replace(by *broker, hosts ...string) {
 	time.Sleep(time.Second)
 }
 
-func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (n *sourceNetwork) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	n.Lock()
 	host := strings.TrimSuffix(address, ":9092")
 	b := n.at[host]
@@ -103,7 +103,7 @@ func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error)
 		ours, theirs := net.Pipe()
 		go func() {
 			defer theirs.Close()
-			_, _ = readFrame(theirs)
+			_, _ = readFrameBody(theirs)
 		}()
 		return ours, nil
 	}
@@ -124,7 +124,7 @@ func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error)
 	return conn, nil
 }
 
-func (b *broker) answer(req kmsg.Request) kmsg.Response {
+func (b *sourceBroker) answer(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
@@ -155,7 +155,7 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-func (b *broker) describe(req *kmsg.MetadataRequest, r *kmsg.MetadataResponse) {
+func (b *sourceBroker) describe(req *kmsg.MetadataRequest, r *kmsg.MetadataResponse) {
 	r.ClusterID = &b.cluster
 	for id, host := range b.hosts {
 		r.Brokers = append(r.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: host, Port: 9092})
@@ -188,7 +188,7 @@ func fetchOnce(t *testing.T, s *source.Source, lastEpoch int32) (replication.Fet
 	l := s.Leader(1, "copier")
 	defer l.Close()
 	var resp replication.FetchResponse
-	if err := l.Fetch(t.Context(), from(orders0, 3, lastEpoch), &resp); err != nil {
+	if err := l.Fetch(t.Context(), readFrom(orders0, 3, lastEpoch), &resp); err != nil {
 		return replication.Fetched{}, err
 	}
 	return resp.Partitions[0], nil
@@ -220,7 +220,7 @@ func TestFetchesAsAPlainConsumer(t *testing.T) {
 func TestStaleMetadataTakesNothingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := threeBrokers(t)
-		fresh := append(orders(ordersID, 2, 6), source.Topic{Name: "new", ID: metadata.ID{2}, Partitions: make([]source.Partition, 1)})
+		fresh := append(sourceOrders(ordersID, 2, 6), source.Topic{Name: "new", ID: metadata.ID{2}, Partitions: make([]source.Partition, 1)})
 		fresh[0].Partitions = append(fresh[0].Partitions, source.Partition{Leader: 2})
 		n.change(func() { n.at["b"].topics = fresh })
 		for range 6 { // b comes first
@@ -249,10 +249,10 @@ func TestRestoreThatLosesAPartitionIsNoStaleMetadata(t *testing.T) {
 			})
 			return must(s.Refresh(t.Context()))
 		}
-		later := append(orders(ordersID, 2, 6), source.Topic{Name: "late", ID: metadata.ID{2}, Partitions: make([]source.Partition, 1)})
+		later := append(sourceOrders(ordersID, 2, 6), source.Topic{Name: "late", ID: metadata.ID{2}, Partitions: make([]source.Partition, 1)})
 		later[0].Partitions = append(later[0].Partitions, source.Partition{Leader: 2})
 		show(later)
-		if v := show(orders(ordersID, 2, 1_000_000)); len(v.ByID[ordersID].Partitions) != 1 || v.Topics["late"] != nil {
+		if v := show(sourceOrders(ordersID, 2, 1_000_000)); len(v.ByID[ordersID].Partitions) != 1 || v.Topics["late"] != nil {
 			t.Errorf("orders is %v among %v", v.ByID[ordersID], v.Topics)
 		}
 	})
@@ -281,7 +281,7 @@ func TestMovedLeaderIsLearntFromAFetch(t *testing.T) {
 func TestNothingIsReadFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, s := threeBrokers(t)
-		other := &broker{cluster: "new", hosts: map[int32]string{1: "a"}, topics: orders(ordersID, 1, 1005), fetchVersion: 17}
+		other := &sourceBroker{cluster: "new", hosts: map[int32]string{1: "a"}, topics: sourceOrders(ordersID, 1, 1005), fetchVersion: 17}
 		n.replace(other, "bootstrap", "a")
 		for range 3 {
 			if v := must(s.Refresh(t.Context())); v.Cluster != "old" || v.ByID[ordersID].Partitions[0].LeaderEpoch != 5 {
@@ -310,7 +310,7 @@ func TestBrokerComesBackAtAnotherAddress(t *testing.T) {
 		l := s.Leader(1, "copier")
 		defer l.Close()
 		var resp replication.FetchResponse
-		must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &resp))
+		must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp))
 		n.change(func() {
 			for _, b := range n.at {
 				b.hosts = map[int32]string{1: "b", 2: "a", 3: "c"}
@@ -320,7 +320,7 @@ func TestBrokerComesBackAtAnotherAddress(t *testing.T) {
 			t.Errorf("at the old address: %v", err)
 		}
 		must(s.Refresh(t.Context()))
-		must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &resp))
+		must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp))
 		if a, b := len(n.at["a"].fetches), len(n.at["b"].fetches); a != 1 || b != 1 {
 			t.Errorf("%d fetches at the old address, %d at the new one", a, b)
 		}
@@ -334,7 +334,7 @@ func TestBootstrapIsReachedWhenManyBrokersAreGone(t *testing.T) {
 			hosts := map[int32]string{}
 			for id := range int32(100) {
 				hosts[id] = "gone" + strconv.Itoa(int(id))
-				n.at[hosts[id]] = &broker{cutOff: true}
+				n.at[hosts[id]] = &sourceBroker{cutOff: true}
 			}
 			n.at["b"].hosts = hosts
 		})
@@ -373,10 +373,10 @@ func TestCloseEndsWhatIsUnderWay(t *testing.T) {
 		l := s.Leader(1, "copier")
 		defer l.Close()
 		var resp replication.FetchResponse
-		must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &resp))
+		must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp))
 		n.change(func() { n.at["a"].paused, n.at["b"].paused, n.at["c"].cutOff = true, true, true })
 		errs := make(chan error, 2)
-		go func() { errs <- l.Fetch(t.Context(), from(orders0, 0, -1), &resp) }()
+		go func() { errs <- l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp) }()
 		go func() { _, err := s.Refresh(t.Context()); errs <- err }()
 		synctest.Wait()
 		s.Close()
@@ -422,7 +422,7 @@ func TestEndsOfATopicMadeAnewAreNotTaken(t *testing.T) {
 		}
 		n.change(func() {
 			for _, b := range n.at {
-				b.topics = orders(metadata.ID{2}, 1, 5)
+				b.topics = sourceOrders(metadata.ID{2}, 1, 5)
 			}
 		})
 		for _, known := range []bool{false, true} {
@@ -445,7 +445,7 @@ func TestThrottleIsObeyed(t *testing.T) {
 		l := s.Leader(1, "copier")
 		begun := time.Now()
 		for range 3 {
-			must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &replication.FetchResponse{}))
+			must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &replication.FetchResponse{}))
 			l.Close()
 		}
 		if took := time.Since(begun); took != 3*time.Second {
@@ -468,7 +468,7 @@ func TestOnlyAThrottledSilenceIsWithheld(t *testing.T) {
 				n.at["a"].withholds = c.silent
 				n.at["a"].fetched = func(r *kmsg.FetchResponse, _ *kmsg.FetchResponseTopicPartition) { r.ThrottleMillis = c.throttle }
 			})
-			if must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &resp)); resp.Withheld != c.withheld {
+			if must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp)); resp.Withheld != c.withheld {
 				t.Errorf("%+v: %+v", c, resp)
 			}
 		}
@@ -488,7 +488,7 @@ func TestOnlyASessionCanBeLost(t *testing.T) {
 		if err := l.Fetch(t.Context(), &replication.FetchRequest{SessionID: 4, SessionEpoch: 2}, &resp); err != nil || !errors.Is(resp.Err, kerr.FetchSessionIDNotFound) {
 			t.Errorf("in a session: %v, %v", err, resp.Err)
 		}
-		if err := l.Fetch(t.Context(), from(orders0, 0, -1), &resp); err == nil || errors.Is(err, kerr.FetchSessionIDNotFound) {
+		if err := l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp); err == nil || errors.Is(err, kerr.FetchSessionIDNotFound) {
 			t.Errorf("at its beginning: %v", err)
 		}
 	})

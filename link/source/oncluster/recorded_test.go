@@ -93,7 +93,7 @@ func survey(ctx context.Context, s *source.Source, ids []metadata.ID) (lines []s
 	id := metadata.PartitionID{Topic: ids[0]}
 	l := s.Leader(1, "copier")
 	defer l.Close()
-	for _, req := range []*replication.FetchRequest{from(id, 1, -1), from(id, 0, -1), from(id, 9, 0), from(id, 6, 5), from(metadata.PartitionID{Topic: ids[3]}, 0, -1)} {
+	for _, req := range []*replication.FetchRequest{readFrom(id, 1, -1), readFrom(id, 0, -1), readFrom(id, 9, 0), readFrom(id, 6, 5), readFrom(metadata.PartitionID{Topic: ids[3]}, 0, -1)} {
 		var resp replication.FetchResponse
 		err := l.Fetch(ctx, req, &resp)
 		say("fetch from %d after epoch %d: %v, %v, session %t", req.Partitions[0].Offset, req.Partitions[0].LastEpoch, err, resp.Err, resp.SessionID != 0)
@@ -138,7 +138,7 @@ func TestAnswersOfApacheKafka(t *testing.T) {
 	}
 	for name, r := range all {
 		synctest.Test(t, func(t *testing.T) {
-			s := open(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
+			s := openSource(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
 				answer, ok := r.Answers[requestKey(key, version, body)]
 				if !ok {
 					t.Errorf("%s: Kafka was never asked %s", name, requestKey(key, version, body))
@@ -163,7 +163,7 @@ func FuzzAnswer(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, damaged int16, answer []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			s := open(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
+			s := openSource(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
 				if key == damaged {
 					return answer
 				}
@@ -187,7 +187,7 @@ func TestQuotasThatAreNotFiniteAreLeftOut(t *testing.T) {
 		},
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
+		s := openSource(t, source.Options{Servers: []string{"kafka:9092"}, Dial: everywhere(func(key, version int16, body []byte) []byte {
 			if key == kmsg.DescribeClientQuotas.Int16() {
 				return (&kmsg.DescribeClientQuotasResponse{Version: version, Entries: []kmsg.DescribeClientQuotasResponseEntry{entry}}).AppendTo([]byte{0}) // the header has no tags
 			}

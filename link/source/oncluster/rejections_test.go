@@ -12,12 +12,12 @@ import (
 // isLimited fetches once, and reports whether the response asks for fewer connections.
 func isLimited(t *testing.T, l replication.Leader) bool {
 	var resp replication.FetchResponse
-	must(0, l.Fetch(t.Context(), from(orders0, 0, -1), &resp))
+	must(0, l.Fetch(t.Context(), readFrom(orders0, 0, -1), &resp))
 	return resp.LimitsConnections
 }
 
 // rejectOnce has broker 1 close one new connection.
-func rejectOnce(t *testing.T, n *network, s *source.Source) {
+func rejectOnce(t *testing.T, n *sourceNetwork, s *source.Source) {
 	n.change(func() { n.at["a"].rejects = true })
 	if _, err := fetchOnce(t, s, -1); err == nil {
 		t.Fatal("a fetch on a rejected connection has succeeded")

@@ -14,15 +14,15 @@ import (
 func TestQueriesReuseTheirConnection(t *testing.T) {
 	for name, tc := range map[string]struct {
 		// meanwhile gets the connection of the first query.
-		meanwhile func(*network, net.Conn)
+		meanwhile func(*sourceNetwork, net.Conn)
 		idle      time.Duration
 		wantDials int
 	}{
 		"at once":             {},
 		"after a minute":      {idle: time.Minute},
 		"after three minutes": {idle: 3 * time.Minute, wantDials: 1},
-		"after a restart":     {meanwhile: func(_ *network, c net.Conn) { _ = c.Close() }, idle: time.Second, wantDials: 1},
-		"after a firewall has dropped it": {meanwhile: func(n *network, _ net.Conn) {
+		"after a restart":     {meanwhile: func(_ *sourceNetwork, c net.Conn) { _ = c.Close() }, idle: time.Second, wantDials: 1},
+		"after a firewall has dropped it": {meanwhile: func(n *sourceNetwork, _ net.Conn) {
 			reachable := *n.at["a"]
 			n.at["a"].paused, n.at["a"] = true, &reachable
 		}, idle: time.Second, wantDials: 1},
@@ -31,7 +31,7 @@ func TestQueriesReuseTheirConnection(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, _ := threeBrokers(t)
 				var dialed []net.Conn
-				s := open(t, source.Options{Servers: []string{"bootstrap:9092"}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+				s := openSource(t, source.Options{Servers: []string{"bootstrap:9092"}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 					dialed = append(dialed, must(n.dial(ctx, network, address)))
 					return dialed[len(dialed)-1], nil
 				}})

@@ -31,19 +31,19 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func open(t *testing.T, o source.Options) *source.Source {
+func openSource(t *testing.T, o source.Options) *source.Source {
 	s := must(source.New(o))
 	t.Cleanup(s.Close)
 	return s
 }
 
-func client(t *testing.T, b *brokertest.Broker, opts ...kgo.Opt) *kgo.Client {
+func sourceClient(t *testing.T, b *brokertest.Broker, opts ...kgo.Opt) *kgo.Client {
 	c := must(kgo.NewClient(append(opts, kgo.SeedBrokers(b.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...))
 	t.Cleanup(c.Close)
 	return c
 }
 
-func produce(t *testing.T, c *kgo.Client, topic string, n int) {
+func produceAtSource(t *testing.T, c *kgo.Client, topic string, n int) {
 	t.Helper()
 	for range n {
 		if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr(); err != nil {
@@ -52,13 +52,13 @@ func produce(t *testing.T, c *kgo.Client, topic string, n int) {
 	}
 }
 
-func from(id metadata.PartitionID, offset int64, lastEpoch int32) *replication.FetchRequest {
+func readFrom(id metadata.PartitionID, offset int64, lastEpoch int32) *replication.FetchRequest {
 	return &replication.FetchRequest{ReplicaID: 7, BrokerEpoch: 9, MaxBytes: 1 << 20, Partitions: []replication.FetchPosition{
 		{PartitionID: id, LeaderEpoch: 1000, LastEpoch: lastEpoch, Offset: offset, MaxBytes: 1 << 20},
 	}}
 }
 
-func login(user string) map[string]string {
+func sourceLogin(user string) map[string]string {
 	return map[string]string{
 		"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256",
 		"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="` + user + `" password="secret";`,
@@ -69,19 +69,19 @@ func TestRecordsSettingsAndOffsets(t *testing.T) {
 	t.Parallel()
 	ctx, b := t.Context(), brokertest.Start(t)
 	b.CreateTopic("orders", 2, "retention.ms=123456789")
-	produce(t, client(t, b), "orders", 3)
-	txn := client(t, b, kgo.TransactionalID("t"))
+	produceAtSource(t, sourceClient(t, b), "orders", 3)
+	txn := sourceClient(t, b, kgo.TransactionalID("t"))
 	for _, abort := range []bool{true, false} { // the second stays open
 		must(0, txn.BeginTransaction())
-		produce(t, txn, "orders", 1)
+		produceAtSource(t, txn, "orders", 1)
 		if abort {
 			must(0, txn.EndTransaction(ctx, kgo.TryAbort))
 		}
 	}
-	admin := kadm.NewClient(client(t, b))
+	admin := kadm.NewClient(sourceClient(t, b))
 	must(0, admin.CommitAllOffsets(ctx, "g", kadm.Offsets{"orders": {0: {Topic: "orders", At: 2, LeaderEpoch: -1, Metadata: "m"}}}))
 
-	s := open(t, source.Options{Servers: []string{b.Addr()}, Cluster: b.ClusterID()})
+	s := openSource(t, source.Options{Servers: []string{b.Addr()}, Cluster: b.ClusterID()})
 	v := must(s.Refresh(ctx))
 	orders := v.Topics["orders"]
 	if v.Cluster != b.ClusterID() || v.ByID[orders.ID] != orders || len(orders.Partitions) != 2 || orders.Partitions[0].Replicas != 1 {
@@ -92,14 +92,14 @@ func TestRecordsSettingsAndOffsets(t *testing.T) {
 	l := s.Leader(orders.Partitions[0].Leader, "copier")
 	defer l.Close()
 	var resp replication.FetchResponse
-	must(0, l.Fetch(ctx, from(id, 0, -1), &resp))
+	must(0, l.Fetch(ctx, readFrom(id, 0, -1), &resp))
 	got := resp.Partitions[0]
 	first, _, err := protocol.NextBatch(got.Records)
 	if err != nil || got.Err != nil || got.HighWatermark != 6 || resp.SessionID == 0 {
 		t.Fatalf("fetched %+v in session %d: %v", got, resp.SessionID, err)
 	}
 	epoch := first.LeaderEpoch()
-	must(0, l.Fetch(ctx, from(id, 9, epoch), &resp))
+	must(0, l.Fetch(ctx, readFrom(id, 9, epoch), &resp))
 	if d := resp.Partitions[0].Diverging; d == nil || *d != (replication.EpochEnd{Epoch: epoch, EndOffset: 6}) {
 		t.Errorf("a longer log was answered %+v", resp.Partitions[0])
 	}
@@ -139,7 +139,7 @@ func TestRecordsSettingsAndOffsets(t *testing.T) {
 	if release := must(s.Release(ctx)); !strings.HasPrefix(release, "Kafka 4.") {
 		t.Errorf("release %q", release)
 	}
-	other := open(t, source.Options{Servers: []string{b.Addr()}, Cluster: "another"})
+	other := openSource(t, source.Options{Servers: []string{b.Addr()}, Cluster: "another"})
 	if _, err := other.Refresh(ctx); !errors.Is(err, source.ErrOtherCluster) {
 		t.Errorf("with another id: %v", err)
 	}
@@ -152,7 +152,7 @@ func TestRights(t *testing.T) {
 	for _, name := range []string{"read", "seen", "hidden"} {
 		b.CreateTopic(name, 1)
 	}
-	admin := kadm.NewClient(client(t, b, kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())))
+	admin := kadm.NewClient(sourceClient(t, b, kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())))
 	for topic, op := range map[string]kadm.ACLOperation{"read": kadm.OpRead, "seen": kadm.OpDescribe} {
 		must(admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:reader").AllowHosts("*").Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Operations(op)))
 	}
@@ -160,7 +160,7 @@ func TestRights(t *testing.T) {
 		Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e9}},
 	}}))
 
-	all := open(t, source.Options{Servers: []string{b.Addr()}, Properties: login("admin")})
+	all := openSource(t, source.Options{Servers: []string{b.Addr()}, Properties: sourceLogin("admin")})
 	v := must(all.Refresh(ctx))
 	wantACL := metadata.ACL{
 		ACLResource: metadata.ACLResource{Type: metadata.ACLTopic, Pattern: metadata.ACLPatternLiteral, Name: "read"},
@@ -177,7 +177,7 @@ func TestRights(t *testing.T) {
 		t.Errorf("quotas %v", quotas)
 	}
 
-	s := open(t, source.Options{Servers: []string{b.Addr()}, Properties: login("reader")})
+	s := openSource(t, source.Options{Servers: []string{b.Addr()}, Properties: sourceLogin("reader")})
 	ids := []metadata.ID{v.Topics["read"].ID, v.Topics["seen"].ID, v.Topics["hidden"].ID}
 	if r := s.Readable(ctx, ids); r[ids[0]] != nil || !errors.Is(r[ids[1]], kerr.TopicAuthorizationFailed) || !errors.Is(r[ids[2]], kerr.TopicAuthorizationFailed) {
 		t.Errorf("readable %v", r)
@@ -213,7 +213,7 @@ func TestInlineNeedsNoFile(t *testing.T) {
 	}
 	inline := must(source.Inline(properties))
 	must(0, os.Remove(file))
-	if v := must(open(t, source.Options{Servers: []string{b.Addr()}, Properties: inline}).Refresh(t.Context())); v.Cluster != b.ClusterID() {
+	if v := must(openSource(t, source.Options{Servers: []string{b.Addr()}, Properties: inline}).Refresh(t.Context())); v.Cluster != b.ClusterID() {
 		t.Errorf("cluster %q", v.Cluster)
 	}
 }
@@ -223,11 +223,11 @@ func TestFetchesOutlastTheLogin(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t, brokertest.WithUser("admin", "secret"), brokertest.With("connections.max.reauth.ms", "1000"))
 	b.CreateTopic("orders", 1)
-	s := open(t, source.Options{Servers: []string{b.Addr()}, Properties: login("admin")})
+	s := openSource(t, source.Options{Servers: []string{b.Addr()}, Properties: sourceLogin("admin")})
 	orders := must(s.Refresh(t.Context())).Topics["orders"]
 	l := s.Leader(orders.Partitions[0].Leader, "copier")
 	defer l.Close()
-	req := from(metadata.PartitionID{Topic: orders.ID}, 0, -1)
+	req := readFrom(metadata.PartitionID{Topic: orders.ID}, 0, -1)
 	req.MinBytes, req.MaxWait, req.SessionEpoch = 1, 600*time.Millisecond, -1
 	for range 3 {
 		var resp replication.FetchResponse

@@ -6,6 +6,9 @@
 //	topics.go       CreateTopic, Produce, Read and AwaitISR
 //	machine.go      connections, Kafka clients and HTTP clients; admin.go does what gregor's commands do
 //	coordinator.go  single requests to a group's coordinator
+//	writer.go       a producer that writes all the time, and the search for its records
+//	security.go     settings and nodes with TLS and SASL
+//	metrics.go      the metrics of a node
 //	await.go        waiting for a condition; log.go waits for log lines
 package clustertest
 
@@ -344,3 +347,6 @@ func (c *Cluster) Image() *metadata.Image {
 	c.check(err)
 	return img
 }
+
+// RealFiles is for a test in simulated time that reads or changes a node's files with package os.
+var RealFiles = vfs.Volatile{FS: vfs.OS{}}

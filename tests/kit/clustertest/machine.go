@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
 // Machine is the place from which a test connects: the clients' machine for a Cluster, and the node's own machine for a Node.
@@ -116,4 +117,9 @@ func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 func (n *Node) Client(opts ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
 	return n.newClient(n.clientOptions(opts, n.Addr("")))
+}
+
+// NewTranscript returns a client for single requests to the node's first listener.
+func NewTranscript(t *testing.T, n *Node) *transcript.Client {
+	return &transcript.Client{T: t, Conn: n.Dial(n.Addr(""))}
 }

@@ -3,18 +3,28 @@ package clustertest
 import (
 	"context"
 	"reflect"
+	"strings"
+	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/backup"
+	"github.com/gregor-broker/gregor/broker/adminhttp"
 	"github.com/gregor-broker/gregor/broker/handler"
+	"github.com/gregor-broker/gregor/broker/secure"
+	"github.com/gregor-broker/gregor/broker/webaccess"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/coordinator/txn"
+	"github.com/gregor-broker/gregor/coordinator/txn/driver"
+	"github.com/gregor-broker/gregor/coordinator/txn/reconcile"
+	"github.com/gregor-broker/gregor/doctor"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/schema/rest"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/memnet"
@@ -24,25 +34,48 @@ import (
 type Node struct {
 	*node.Node
 	Machine
-	Controller *controller.Controller
-	Store      metadata.Store
-	Logs       *storage.Manager
-	Partitions *replication.Manager
-	Handler    *handler.Broker
-	Groups     *runtime.Runtime[*group.Shard]
-	Txns       *runtime.Runtime[*txn.Shard]
+	Controller  *controller.Controller
+	Store       metadata.Store
+	Logs        *storage.Manager
+	Partitions  *replication.Manager
+	Handler     *handler.Broker
+	Groups      *runtime.Runtime[*group.Shard]
+	Txns        *runtime.Runtime[*txn.Shard]
+	Markers     *driver.Markers
+	Reconciler  *reconcile.Reconciler
+	Registry    *rest.Server
+	Admin       *adminhttp.Server
+	Gate        *webaccess.Gate
+	Failures    *handler.Failures
+	Backup      *backup.Service
+	Incarnation metadata.ID
+	Log         zerolog.Logger
 
 	process *memnet.Host
 }
 
 // Part returns a private field of node.Node. Package node is public, so an accessor there would have to stay compatible.
-func Part[T any](n *Node, field string) T {
-	f := reflect.ValueOf(n.Node).Elem().FieldByName(field)
-	if !f.IsValid() || f.Type() != reflect.TypeFor[T]() {
-		panic("node.Node has no field " + field + " of type " + reflect.TypeFor[T]().String())
+// A path such as "security.watcher" leads into a part.
+func Part[T any](n *Node, path string) T { return *partAt[T](n, path) }
+
+func partAt[T any](n *Node, path string) *T {
+	f := reflect.ValueOf(n.Node)
+	for field := range strings.SplitSeq(path, ".") {
+		f = f.Elem().FieldByName(field)
 	}
-	return *(*T)(f.Addr().UnsafePointer())
+	if !f.IsValid() || f.Type() != reflect.TypeFor[T]() {
+		panic("node.Node has no field " + path + " of type " + reflect.TypeFor[T]().String())
+	}
+	return (*T)(f.Addr().UnsafePointer())
 }
+
+// Doctor returns the part that gregor doctor asks.
+func (n *Node) Doctor() *doctor.Doctor {
+	return partAt[atomic.Pointer[doctor.Doctor]](n, "doctor").Load()
+}
+
+// ReloadCertificates lets the node look at its key stores now.
+func (n *Node) ReloadCertificates() { Part[*secure.Watcher](n, "security.watcher").Look() }
 
 // Image returns the metadata that the node serves from.
 func (n *Node) Image() *metadata.Image { return n.Controller.Image() }
@@ -95,6 +128,10 @@ func (c *Cluster) TryStart(o node.Options) (n *Node, err error) {
 	n.Controller, n.Store = Part[*controller.Controller](n, "controller"), Part[metadata.Store](n, "store")
 	n.Logs, n.Partitions = Part[*storage.Manager](n, "logs"), Part[*replication.Manager](n, "partitions")
 	n.Groups, n.Txns = Part[*runtime.Runtime[*group.Shard]](n, "groups"), Part[*runtime.Runtime[*txn.Shard]](n, "txns")
-	n.Handler = Part[*handler.Broker](n, "handler")
+	n.Handler, n.Failures = Part[*handler.Broker](n, "handler"), Part[*handler.Failures](n, "failures")
+	n.Markers, n.Reconciler = Part[*driver.Markers](n, "markers"), Part[*reconcile.Reconciler](n, "reconciler")
+	n.Admin, n.Gate = Part[*adminhttp.Server](n, "admin"), Part[*webaccess.Gate](n, "gate")
+	n.Registry, n.Backup = Part[*rest.Server](n, "registry"), Part[*backup.Service](n, "backup")
+	n.Incarnation, n.Log = Part[metadata.ID](n, "incarnation"), Part[zerolog.Logger](n, "log")
 	return n, nil
 }

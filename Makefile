@@ -21,7 +21,7 @@ TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # test binaries, and the tests of the clients beside them, within 6 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 # These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./link/follow/oncluster ./metadata/etcdstore ./cli/short ./brokertest ./cmd/gregor ./storage ./broker/oncluster
+SLOWPKGS := ./metadata/etcdembed ./node ./tests/cluster ./metadata/etcdstore ./cli/short ./brokertest ./cmd/gregor ./storage
 # The simulator and the measurement of old logs take longer to compile than `make test` can afford.
 QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
 CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKGS) | grep tests/clustertest | cut -d ' ' -f 1)
@@ -50,7 +50,9 @@ IMAGE    ?= gregor
 RELEASE   = $(or $(VERSION),$(shell sed -n 's/^version: //p' charts/gregor/Chart.yaml))
 # These packages share memory between goroutines, and their tests need no etcd, which takes minutes to compile.
 # The tests of brokertest run whole nodes, and so cover the controller and the coordinators.
-CONCURRENT := ./broker ./broker/oncluster ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
+CONCURRENT := ./broker ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
+# The broker's cluster tests compile without the other files of their package, some of which need etcd.
+BROKERFILES = $(wildcard $(addprefix tests/cluster/,broker_*_test.go main_test.go helpers_test.go))
 # These tests of storage repeat one operation with a fault at each step, or decompress hundreds of megabytes. The race detector
 # needs minutes for them, so race-short leaves them to `make race`.
 SWEEPS   := PowerCuts|AtEachCrash|GarbageFiles|SurvivesFailedOperations|BatchesHoldNoMemory|DecompressionFits|StreamedBatchNeeds
@@ -239,11 +241,13 @@ explore:
 race-short: export CGO_ENABLED := 1
 race-short:
 	$(FEWER_COLLECTIONS) $(GO) test -race -short -vet=off -timeout 20m -p 2 -skip '$(SWEEPS)' $(CONCURRENT)
+	$(FEWER_COLLECTIONS) $(GO) test -race -short -vet=off -timeout 20m $(BROKERFILES)
 
 ## lint: golangci-lint with the rules of .golangci.yml, formatting and vet included
 lint:
 	$(LINT) run $(PKGS)
 	$(LINT) fmt --diff
+	$(GO) vet $(BROKERFILES)
 	$(GO) -C compat-tests vet ./...
 	GOOS=linux $(GO) -C bench vet ./...
 	@$(MAKE) --no-print-directory lint-changed

@@ -59,33 +59,33 @@ import (
 //     [storage.TestMissingLogIsNoCleanShutdown], [storage.TestDirectoriesProveTogether],
 //     [replication.TestDiskFailedAtStart].
 //  18. A coordinator responds from its whole log: [runtime.TestAnswerWaitsForHighWatermark],
-//     [runtime.TestReadOfUncommittedWaits], [runtime.TestNewEpochTakesOver], [node.TestCoordinatorsMove].
+//     [runtime.TestReadOfUncommittedWaits], [runtime.TestNewEpochTakesOver], [cluster.TestCoordinatorsMove].
 //  19. A stopping broker first transfers its leadership: [controller.TestShutdownWaitsForTheOthers],
 //     [controller.TestShutdownDoesNotWaitForTheDead], [node.TestControlledShutdown],
 //     [storage.TestBrokerEpochAcrossRestarts].
 //  20. A reassignment first adds replicas, then removes some: [metadata.TestModel], [metadata.TestReassignmentWaitsForItsLeader],
 //     [replication.TestLeaderAsksToBeRemovedWhenDrained], [metadata.TestAlterISRCompletesReassignment],
 //     [metadata.TestReassignmentKeepsMinISR], [metadata.TestReassignmentKeepsTheEligible],
-//     [metadata.TestRevertedReassignment], [node.TestReassignment].
+//     [metadata.TestRevertedReassignment], [cluster.TestReassignment].
 //  21. A degraded replica gives way only to less degraded members of the ISR: [metadata.TestModel], [metadata.TestAllDisksStall],
 //     [replication.TestDegradedFollowerLeavesWhenItHoldsUpWrites], [replication.TestLeaderWithASuccessorAsksWhenDrained],
-//     [node.TestHungDiskFreesWriters], [node.TestAllDisksStall], [node.TestMaintenanceAndResumeLoseNoRecord].
-//  22. A planned change of leader is a handover: [broker.TestPlannedLeaderChangesHarmNoRecord],
-//     [broker.TestStopBelowMinISRDuplicatesNothing], [replication.TestSealLapsesWithoutAController].
+//     [cluster.TestHungDiskFreesWriters], [cluster.TestAllDisksStall], [cluster.TestMaintenanceAndResumeLoseNoRecord].
+//  22. A planned change of leader is a handover: [cluster.TestPlannedLeaderChangesHarmNoRecord],
+//     [cluster.TestStopBelowMinISRDuplicatesNothing], [replication.TestSealLapsesWithoutAController].
 //
 // The rules for following another cluster:
 //
 //   - F1: [replication.TestShadowTakesOnlyTheSourcesRecords], [replication.TestShadowIsCutBack],
-//     [replication.TestShadowDeletesWhatTheSourceHasDeleted], [follow.TestShadowIsChangedOnlyAtTheSource].
+//     [replication.TestShadowDeletesWhatTheSourceHasDeleted], [cluster.TestShadowIsChangedOnlyAtTheSource].
 //   - F2: [metadata.TestEpochsOfShadows], [replication.TestEpochIsRaisedBeforeTheAppend].
-//   - F3: [metadata.TestProducerIDsLeaveTheSourcesRegion], [follow.TestFollowAndSwitch].
-//   - F4: [metadata.TestNoWayBackFromOwn], [follow.TestNoSwitchWhileTheSourceIsWritten], [follow.TestSwitchOutlivesTheDuty].
-//   - F5: [follow.TestStandbyOutlivesAnEmptySource], [follow.TestStandbyOutlivesARestoredSource], [follow.TestStandbyWithHighEpochsNoticesARestore],
-//     [follow.TestStandbyKeepsTheRecordsThatItsSourceHasLost].
-//   - F6: [follow.TestNoCutoverWithoutWhatARestoreBringsBack], [follow.TestRestoredSourceDeletesTheRecordsAgain].
-//   - F7: [follow.TestSourceFromADiskSnapshot], [follow.TestEveryPartitionIsComparedWithItsSource],
-//     [follow.TestTopicThatReturnsFromASnapshotIsCompared], [follow.TestStraysOfASourceFromADiskSnapshot],
-//     [follow.TestRecordsThatASnapshotBringsBackAreReported].
+//   - F3: [metadata.TestProducerIDsLeaveTheSourcesRegion], [cluster.TestFollowAndSwitch].
+//   - F4: [metadata.TestNoWayBackFromOwn], [cluster.TestNoSwitchWhileTheSourceIsWritten], [cluster.TestSwitchOutlivesTheDuty].
+//   - F5: [cluster.TestStandbyOutlivesAnEmptySource], [cluster.TestStandbyOutlivesARestoredSource], [cluster.TestStandbyWithHighEpochsNoticesARestore],
+//     [cluster.TestStandbyKeepsTheRecordsThatItsSourceHasLost].
+//   - F6: [cluster.TestNoCutoverWithoutWhatARestoreBringsBack], [cluster.TestRestoredSourceDeletesTheRecordsAgain].
+//   - F7: [cluster.TestSourceFromADiskSnapshot], [cluster.TestEveryPartitionIsComparedWithItsSource],
+//     [cluster.TestTopicThatReturnsFromASnapshotIsCompared], [cluster.TestStraysOfASourceFromADiskSnapshot],
+//     [cluster.TestRecordsThatASnapshotBringsBackAreReported].
 //
 // [replication.TestSimulation] checks after each of its steps that the rules held, and [replication.TestSimulationFinds]
 // breaks some on purpose.
@@ -93,9 +93,9 @@ func TestRulesHaveTheirTests(t *testing.T) {
 	t.Parallel()
 	dirs := map[string]string{
 		"node": ".", "controller": "../metadata/controller", "metadata": "../metadata", "replication": "../replication", "peer": "../broker/peer",
-		"broker": "../broker", "storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
+		"storage": "../storage", "runtime": "../coordinator/runtime", "etcdstore": "../metadata/etcdstore",
 		"etcdembed": "../metadata/etcdembed", "memstore": "../metadata/memstore", "handler": "../broker/handler", "liveness": "internal/liveness",
-		"follow": "../link/follow",
+		"cluster": "../tests/cluster",
 	}
 	testutil.NamedTestsExist(t, "rules_test.go", dirs, 60)
 

@@ -36,7 +36,7 @@ func TestSchemaCheckTellsAFailureFromABadSchema(t *testing.T) {
 	for response, want := range map[string]int{`{"is_compatible":true}`: 0, `{"is_compatible":false}`: 1, `{}`: 2} {
 		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, response) }))
 		defer registry.Close()
-		if _, said, code := run(t, "../cli/short/testdata/schemas", nil, "schema", "check", "s", "order.avsc", "--registry", registry.URL); code != want {
+		if _, said, code := run(t, "../../cli/short/testdata/schemas", nil, "schema", "check", "s", "order.avsc", "--registry", registry.URL); code != want {
 			t.Errorf("%s: exit code %d, %s", response, code, said)
 		}
 	}

@@ -39,7 +39,7 @@ import (
 //     [txn.TestCompletionOfTheTransactionBefore], [driver.TestNoMarkersOfWhatIsCompleted].
 //   - The next transaction while the last one completes (KAFKA-18575): [txn.TestNextTransactionWhileTheLastCompletes],
 //     [txn.TestAddWaitsForTheLastTransaction], [storage.TestGuardForTheNextTransaction],
-//     [node.TestTransactionsBackToBack].
+//     [cluster.TestTransactionsBackToBack].
 //   - Overflow of the epoch (KAFKA-18660): [txn.TestEpochOverflowAtEndTxn], [txn.TestEpochOverflowAtInit],
 //     [txn.TestFenceAtTheLastEpoch], [txn.TestNobodyHasTheLastEpoch].
 //   - A marker with an epoch that the log has seen (KIP-1228): [storage.TestMarkerWithEqualEpoch].
@@ -53,14 +53,14 @@ import (
 //   - PrepareCommit and PrepareAbort are the decision: no answer and no marker before it is committed; markers are tried
 //     until all are written, by a new coordinator too: [txn.TestMarkersWaitForTheDecision],
 //     [txn.TestNewCoordinatorSendsMarkersAgain], [driver.TestMarkersAreTriedUntilAllAreWritten],
-//     [node.TestMarkersAfterRestart], [txn.TestRandomSchedules].
+//     [cluster.TestMarkersAfterRestart], [txn.TestRandomSchedules].
 //   - A marker of an older coordinator is refused: [storage.TestMarkerOfAnOldCoordinator],
 //     [driver.TestFencedCoordinatorCompletesNothing], [driver.TestMarkersWaitForTheCoordinatorsImage],
 //     and it does not try for longer than it is one: [driver.TestMarkersEndWithTheCoordinator].
 //   - A topic that was deleted and created again while a transaction is open gets the marker of what is open there, and
 //     no transaction waits for one that is deleted: [handler.TestTransactionEntersATopicThatItsCoordinatorKnows],
 //     [handler.TestTransactionEntersATopicThatIsInTheImage], [handler.TestMarkerWaitsForTheTopicThatIsMeant],
-//     [node.TestTransactionOnDeletedTopic].
+//     [cluster.TestTransactionOnDeletedTopic].
 //   - Version 2 bumps the epoch with each end and returns it; in Prepare only the epoch before is a retry, in Complete that
 //     or the overflow's: [txn.TestCommitOfBothVersions], [txn.TestDelayedEndTxnEndsNoLaterTransaction],
 //     [txn.TestEpochOverflowAtEndTxn], [txn.TestAbortWithoutTransaction].
@@ -73,28 +73,28 @@ import (
 //     above the high watermark; aborted transactions are listed: [replication.TestReadCommitted],
 //     [storage.TestUnstableUntilTheMarkerIsCommitted], [storage.TestModel].
 //   - All of that is known again after a restart, and stays through compaction: [storage.TestTransactionsSurviveARestart],
-//     [node.TestTransactionOverRestart], [storage.TestCompactionLikeKafka], [storage.TestCompactionOfCommits].
+//     [cluster.TestTransactionOverRestart], [storage.TestCompactionLikeKafka], [storage.TestCompactionOfCommits].
 //   - A coordinator that loads says so, and one that resigned answers and does nothing: [runtime.TestResignedFailsCallers],
 //     [runtime.TestNewEpochTakesOver], [runtime.TestFailedAppendLoadsAgain].
 //   - A transaction that takes too long is aborted and its producer fenced: [txn.TestTimeoutAbortsAndFences],
-//     [txn.TestTimeoutCountsFromTheFirstPartition], [node.TestTransactionTimeout], [txn.TestFenceOfOngoing], however many
+//     [txn.TestTimeoutCountsFromTheFirstPartition], [cluster.TestTransactionTimeout], [txn.TestFenceOfOngoing], however many
 //     there are: [txn.TestMoreThanOneAppendTakes].
-//   - Operators find transactions that hang, and end them (KIP-664): [node.TestTransactionsLikeKafka],
-//     [node.TestLateTransactionsAreTold].
+//   - Operators find transactions that hang, and end them (KIP-664): [cluster.TestTransactionsLikeKafka],
+//     [cluster.TestLateTransactionsAreTold].
 //   - Offsets in a transaction are committed by members of the present generation or epoch only (KIP-447), and none is
 //     fetched as stable while a transaction holds another: [group.TestOldGenerationIsFenced],
 //     [group.TestCommitOfAStaleEpoch], [group.TestTransactionalOffsetsWaitForTheMarker].
 //   - Offsets expire with their group, when it is empty: [group.TestOffsetsExpireWithTheirGroup].
 //   - Ids that nobody uses are forgotten: [txn.TestExpiryOfTransactionalIDs]; a transaction that could not be ended is not
-//     begun: [txn.TestTooManyPartitions]; topics that are gone hold nothing up: [node.TestTransactionOnDeletedTopic].
+//     begun: [txn.TestTooManyPartitions]; topics that are gone hold nothing up: [cluster.TestTransactionOnDeletedTopic].
 //
 // All of it together, with real clients that are killed, stands in compat-tests:
 // TestPipelines, TestStreams, TestMessageCopier and the command chaos.
 func TestRulesHaveTheirTests(t *testing.T) {
 	dirs := map[string]string{
 		"txn": ".", "driver": "driver", "group": "../group", "runtime": "../runtime", "storage": "../../storage", "replication": "../../replication",
-		"broker": "../../broker", "handler": "../../broker/handler", "node": "../../node", "metadata": "../../metadata",
-		"controller": "../../metadata/controller",
+		"broker": "../../broker", "handler": "../../broker/handler", "metadata": "../../metadata",
+		"controller": "../../metadata/controller", "cluster": "../../tests/cluster",
 	}
 	testutil.NamedTestsExist(t, "rules_test.go", dirs, 60)
 }

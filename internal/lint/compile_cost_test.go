@@ -36,7 +36,7 @@ func TestFewPackagesAreCompiledAgainForTests(t *testing.T) {
 		}
 	}
 	if len(again) > limit {
-		t.Errorf("%d packages are compiled again for the tests of others, and the limit is %d. Move the external tests into a directory oncluster:\n%s",
+		t.Errorf("%d packages are compiled again for the tests of others, and the limit is %d. Move the external tests to tests/cluster:\n%s",
 			len(again), limit, strings.Join(again, "\n"))
 	}
 }

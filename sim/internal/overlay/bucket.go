@@ -27,7 +27,7 @@ var Bucket = []Fault{
 	{"lost-objects-go-unnoticed", "rule T4", "T4: .* the lost object .*/topics/", "./backup TestAPartitionThatHasLostAnObjectIsCopiedAgain", []edit{
 		after(backup, "func (t *term) tellLeader(ctx context.Context, l loss) error {", "return nil"),
 	}},
-	{"no-deputy", "rule T6", "^T6: .* cannot use the bucket", "./backup/oncluster TestAnotherBrokerReplacesACoordinatorThatHasNoBucket", []edit{
+	{"no-deputy", "rule T6", "^T6: .* cannot use the bucket", "./tests/cluster TestAnotherBrokerReplacesACoordinatorThatHasNoBucket", []edit{
 		after(backup, "func (s *Service) replaceCoordinator(ctx context.Context, before *metadata.Image) error {", "return nil"),
 	}},
 	{"points-expire-early", "rule T4", "^T4: .*/points/", "./backup TestAWrongTimeNeitherEndsNorHastensTheExpiry", []edit{

@@ -12,7 +12,7 @@ var Coordinators = []Fault{
 		"coordinator/group/migrate.go", "const noHash = 0",
 		"var noHash int64; if g := s.consumer(old.id); PLANTED && g != nil { noHash = g.subscriptionHash(s.image()) }",
 	}}},
-	{"share-state-is-not-lowered", "20ac6ad9", leftOut + "|^held back: share", "./node TestShareGroupAfterALogLostItsEnd", []edit{{shareLeader + "/*.go", "p.m.o.Load == nil", "PLANTED || p.m.o.Load == nil"}}},
+	{"share-state-is-not-lowered", "20ac6ad9", leftOut + "|^held back: share", "./tests/cluster TestShareGroupAfterALogLostItsEnd", []edit{{shareLeader + "/*.go", "p.m.o.Load == nil", "PLANTED || p.m.o.Load == nil"}}},
 	{"share-reset-misses-leader", "20ac6ad9", leftOut + "|^held back|starts at", "./broker/internal/sharestate TestModel", []edit{{"broker/internal/sharestate/*.go", "d.Invalidate == nil", "PLANTED || d.Invalidate == nil"}}},
 	{"share-fetch-exceeds-quota", "e8d12378", "its lock had ended|its locks end before", "./broker TestShareFetchQuota", []edit{
 		without("broker", "f.MaxBytes = int32(min(float64(f.MaxBytes), l.shareAllowance()))"),

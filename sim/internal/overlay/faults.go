@@ -63,7 +63,7 @@ var Faults = []Fault{
 	{"unclean-election-does-not-wait", "f2b1cd8", lost, "./metadata/controller TestNothingFailedNothingLost", []edit{after("metadata/controller", "func (c *Controller) waitsForBroker(missing int32, up []int32) bool {", "return false")}},
 	{"healthy-broker-is-fenced", "c6a9ccc", "though it was well", "./metadata/controller TestSessionThatTheStoreEnded", []edit{after("metadata/controller", "func (c *Controller) awaitsReturn(img *metadata.Image, id int32) bool {", "return false")}},
 	{"controller-ignores-broker-settings", "7346c45", tooFewReplicas, "./node TestSettingsOfBrokersCount", []edit{after("metadata/controller", "func (c *Controller) envOf(asking Settings) *metadata.Env {", "asking = Settings{DefaultReplicationFactor: 1}")}},
-	{"coordinator-topic-keeps-one-replica", "72d76d9", tooFewReplicas, "./node TestCoordinatorTopicsGrow", []edit{after("balancer", "func (p *permits) internalFactor(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {", "return 0")}},
+	{"coordinator-topic-keeps-one-replica", "72d76d9", tooFewReplicas, "./tests/cluster TestCoordinatorTopicsGrow", []edit{after("balancer", "func (p *permits) internalFactor(img *metadata.Image, t *metadata.Topic, part *metadata.Partition) int {", "return 0")}},
 }
 
 const shareLeader = "coordinator/share/sharepartition/leader"

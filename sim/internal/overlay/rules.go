@@ -24,10 +24,10 @@ var Rules = []Fault{
 		{shareLeader + "/partition.go", "p.save()\n\tp.wake()\n\tp.arm()", "p.save(); if !PLANTED { p.wake() }; p.arm()"},
 	}},
 
-	{"delay-is-ignored", "docs/reference/delivery-delay.md", "^early", "./broker/oncluster TestDelayedRecordsArriveWhenDue", []edit{
+	{"delay-is-ignored", "docs/reference/delivery-delay.md", "^early", "./tests/cluster TestDelayedRecordsArriveWhenDue", []edit{
 		after("replication", "func (p *Partition) limitToDue(log *storage.Log, offset int64, res *ReadResult) error {", "return nil"),
 	}},
-	{"due-record-wakes-nobody", "docs/reference/delivery-delay.md", stuck + "|" + heldBack, "./broker/oncluster TestDelayedRecordsArriveWhenDue", []edit{
+	{"due-record-wakes-nobody", "docs/reference/delivery-delay.md", stuck + "|" + heldBack, "./tests/cluster TestDelayedRecordsArriveWhenDue", []edit{
 		after("replication", "func (p *Partition) startDueTimer(d *deliveryDelay) {", "return"),
 	}},
 
@@ -63,7 +63,7 @@ var Rules = []Fault{
 	// Only seeds with zones meet these.
 	{"bucket-is-not-used-again", "rule B7", "^rule B7", "./broker/internal/relay TestFailuresInARowStopTheUseOfTheBucket", []edit{after("broker/internal/relay", "r.clean(ctx)", "if !r.Usable() { return }")}},
 	{"bucket-is-not-cleaned", "rule B8", "^rule B8", "", []edit{without("broker/internal/relay", "r.clean(ctx)")}},
-	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "./broker/internal/relay/oncluster TestRecordsTravelThroughTheBucket", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
+	{"acks-1-does-not-wait-for-bucket", "rule B9", lost + "|^P17 ", "./tests/cluster TestRecordsTravelThroughTheBucket", []edit{unless("broker/handler", "w.acks == 1 && w.p.BucketDelay() > 0")}},
 
 	{"tombstones-are-not-held", "rule C1", "^C1", "./replication TestAbsentReplicaHoldsTombstonesAndCatchesUp", []edit{
 		after("internal/compaction", "func (s State) Held(lowestClean int64) State {", "lowestClean = s.Clean"),

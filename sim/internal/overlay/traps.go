@@ -17,25 +17,25 @@ var Traps = []Fault{
 	{"mirror-repeats-a-loss", "rule F5", "^F5 ", "./replication TestShadowIsCutBack", []edit{
 		after("replication", "func (l *leadership) keepLostRecords(log *storage.Log, to int64) error {", "return nil"),
 	}},
-	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./link/follow/oncluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
+	{"early-consumer-gets-old-offset", "held offsets", "^P24 ", "./tests/cluster TestEarlyClientsWaitAndTransactionsGoOn", []edit{
 		after("broker/handler", "func offsetsHeld(l *metadata.Link, req *kmsg.OffsetFetchRequestGroup, requireStable bool) bool {", "requireStable = false"),
 	}},
-	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./link/follow/oncluster TestForwarding", []edit{
+	{"forwarded-batch-is-acknowledged-by-offset", "rule F8", "^F8 ", "./tests/cluster TestForwarding", []edit{
 		after("link/forward", "func compare(sent protocol.Batch, baseOffset int64, stored protocol.Batch) comparison {", "return sameBatch"),
 	}},
-	{"forwarded-batch-is-acknowledged-before-the-mirror", "rule F8", "^F8 ", "./link/follow/oncluster TestForwarding", []edit{
+	{"forwarded-batch-is-acknowledged-before-the-mirror", "rule F8", "^F8 ", "./tests/cluster TestForwarding", []edit{
 		after("link/forward", "awaitSource()", "for _, w := range appendedOf(writes) { w.outcome.BaseOffset = w.BaseOffset }; return"),
 	}},
-	{"forwarded-batch-is-sent-again", "rule F10", "^F10 |^F1 shadow: the source never had", "./link/follow/oncluster TestForwarding", []edit{
+	{"forwarded-batch-is-sent-again", "rule F10", "^F10 |^F1 shadow: the source never had", "./tests/cluster TestForwarding", []edit{
 		after("link/forward", "awaitSource()", "if request.Writes = toSource[:1]; toSource[0].Err != nil { f.producer.Send(request)() }"),
 	}},
-	{"forwarded-batches-overtake", "rule F10", "^F10 |^P21 |OUT_OF_ORDER_SEQUENCE_NUMBER", "./link/follow/oncluster TestForwarding", []edit{
+	{"forwarded-batches-overtake", "rule F10", "^F10 |^P21 |OUT_OF_ORDER_SEQUENCE_NUMBER", "./tests/cluster TestForwarding", []edit{
 		{"link/source/producer.go", "p.newest[route]; previous != nil", "p.newest[route]; !PLANTED && previous != nil"},
 	}},
-	{"group-returns-without-its-offsets", "move-group --back", "^P24 ", "./link/follow/oncluster TestGroupMovesAndReturns", []edit{
+	{"group-returns-without-its-offsets", "move-group --back", "^P24 ", "./tests/cluster TestGroupMovesAndReturns", []edit{
 		after("link/follow", "func (m *groupMove) commitAtSource(ctx context.Context, offsets []Offset) error {", "return nil"),
 	}},
-	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./link/follow/oncluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
+	{"switch-does-not-wait-for-quiet", "the quiet second", "written to all the time", "./tests/cluster TestNoSwitchBetweenTheRecordsOfASlowProducer", []edit{
 		{"link/follow/switch.go", "time.Since(since); left > 0", "time.Since(since); !PLANTED && left > 0"},
 	}},
 }

@@ -109,3 +109,28 @@ func MissingValues(c *Cluster, topic string, values []string) []string {
 	}
 	return slices.Sorted(maps.Keys(left))
 }
+
+// SlowDetection has settings with which only the closed connections of a dead process can explain a failover within 30 seconds.
+var SlowDetection = []string{"broker.session.timeout.ms=60000", "failure.detector.timeout.ms=60000"}
+
+// FailOver kills and restarts node 3, which leads a partition, and checks that no acknowledged record is lost.
+func FailOver(t *testing.T, c *Cluster, kill, restart func()) {
+	c.AwaitBrokers(3)
+	c.CreateTopicOn("t", [][]int32{{3, 1, 2}}, "min.insync.replicas=2")
+	w := StartWriter(t, c)
+	w.Await(200)
+	kill()
+	killed := w.Count()
+	w.Await(killed + 500)
+	acked, gap := w.Stop()
+	t.Logf("%d records acknowledged, the longest gap %v", len(acked), gap)
+	if gap > 30*time.Second {
+		t.Errorf("no record was acknowledged for %v", gap)
+	}
+	missing := MissingValues(c, "t", acked)
+	if len(missing) > 0 {
+		t.Errorf("%d of %d acknowledged records are lost, the first of them %q", len(missing), len(acked), missing[0])
+	}
+	restart()
+	c.AwaitISR("t", 3)
+}

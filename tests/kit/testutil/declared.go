@@ -17,7 +17,7 @@ type Declared struct {
 	sources map[string]string // of the tests, by directory
 }
 
-// Has reports whether the tests of a package, including those in its directory oncluster, declare a function of that name.
+// Has reports whether the tests of a package declare a function of that name.
 func (d *Declared) Has(t testing.TB, dir, name string) bool {
 	t.Helper()
 	if d.sources[dir] == "" {
@@ -35,11 +35,6 @@ func testsIn(t testing.TB, dir string) string {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%s: %v %v", dir, files, err)
 	}
-	onCluster, err := filepath.Glob(filepath.Join(dir, "oncluster", "*_test.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	files = append(files, onCluster...)
 	var all strings.Builder
 	for _, f := range files {
 		b, err := os.ReadFile(f)

@@ -11,6 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/bench/brokers"
+	"github.com/gregor-broker/gregor/bench/machine"
+	"github.com/gregor-broker/gregor/bench/report"
+	"github.com/gregor-broker/gregor/bench/scenario/buckets"
+	"github.com/gregor-broker/gregor/bench/scenario/racks"
+	"github.com/gregor-broker/gregor/bench/suite"
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
@@ -28,13 +34,13 @@ func document(title, head string, results []result, plotFile string) string {
 	times := [][]string{{"scenario", "seconds"}}
 	for _, r := range results {
 		for _, warning := range r.Warnings {
-			fmt.Fprintf(&warnings, "\n%s\n", wrap("**"+warning+"**", ""))
+			fmt.Fprintf(&warnings, "\n%s\n", report.Wrap("**"+warning+"**", ""))
 		}
 		if r.Error != "" {
 			fmt.Fprintf(&failures, "\nScenario %s:\n\n    %s\n", r.number, strings.ReplaceAll(strings.TrimSpace(r.Error), "\n", "\n    "))
 		}
 		for _, sentence := range r.KafkaFaster {
-			fmt.Fprintln(&faster, wrap(fmt.Sprintf("- Scenario %s: %s", r.number, sentence), "  "))
+			fmt.Fprintln(&faster, report.Wrap(fmt.Sprintf("- Scenario %s: %s", r.number, sentence), "  "))
 		}
 		for _, aim := range r.Aims {
 			fmt.Fprintf(&aims, "| %s %s\n", r.number, aim)
@@ -45,21 +51,21 @@ func document(title, head string, results []result, plotFile string) string {
 		}
 		times = append(times, []string{r.number, fmt.Sprintf("%.0f", r.took.Seconds())})
 	}
-	var out report
-	out.body.WriteString("# " + title + "\n" + warnings.String() + "\n" + head)
+	var out report.Report
+	out.Body.WriteString("# " + title + "\n" + warnings.String() + "\n" + head)
 	if failures.Len() > 0 {
-		out.body.WriteString("\n## Failed scenarios\n" + failures.String())
+		out.Body.WriteString("\n## Failed scenarios\n" + failures.String())
 	}
 	if faster.Len() > 0 && title == mainReport {
-		out.body.WriteString("\n## Where Kafka is faster\n\ngregor waits for the disk before it acknowledges, and Kafka does not.\n\n" + faster.String())
+		out.Body.WriteString("\n## Where Kafka is faster\n\ngregor waits for the disk before it acknowledges, and Kafka does not.\n\n" + faster.String())
 	}
 	if aims.Len() > 0 {
-		out.body.WriteString("\n## Aims\n\nA ratio against Kafka or the floor compares CPU time, unless its row names another measure.\n")
-		out.body.WriteString("\n| scenario | what | measured | aim | |\n|---|---|---|---|---|\n" + aims.String())
+		out.Body.WriteString("\n## Aims\n\nA ratio against Kafka or the floor compares CPU time, unless its row names another measure.\n")
+		out.Body.WriteString("\n| scenario | what | measured | aim | |\n|---|---|---|---|---|\n" + aims.String())
 	}
-	out.body.WriteString(bodies.String())
-	out.section("Time of each scenario", times...)
-	return out.body.String()
+	out.Body.WriteString(bodies.String())
+	out.Section("Time of each scenario", times...)
+	return out.Body.String()
 }
 
 // numberParts sorts 26.10 behind 26.9.
@@ -99,103 +105,103 @@ type conditions struct {
 	steal, ticks   int64
 }
 
-func (b *bench) conditionsNow() conditions {
-	c := conditions{began: time.Now(), revision: revision(), load: loadAverage()}
-	c.steal, c.ticks = stolen()
-	if !b.noKafka {
+func conditionsNow(b *suite.Bench) conditions {
+	c := conditions{began: time.Now(), revision: revision(), load: machine.LoadAverage()}
+	c.steal, c.ticks = machine.Stolen()
+	if !b.NoKafka {
 		c.java = javaVersion()
 	}
 	return c
 }
 
 // describe says what was measured, where and how.
-func (b *bench) describe(c conditions, title string) string {
-	steal, ticks := stolen()
+func describe(b *suite.Bench, c conditions, title string) string {
+	steal, ticks := machine.Stolen()
 	items := []string{
-		"Machine: " + machine() + ".",
+		"Machine: " + machine.Describe() + ".",
 		fmt.Sprintf("Load average %.1f at the start, %.1f at the end; %.2f%% of the CPU time was stolen. The benchmark itself is a load of 1 to 2, "+
 			"and more with clusters. Other work on the machine disturbs latency more than CPU time.",
-			c.load, loadAverage(), 100*float64(steal-c.steal)/float64(max(ticks-c.ticks, 1))),
-		"gregor " + c.revision + ", static and stripped, " + b.configuration(title) + ", embedded etcd.",
+			c.load, machine.LoadAverage(), 100*float64(steal-c.steal)/float64(max(ticks-c.ticks, 1))),
+		"gregor " + c.revision + ", static and stripped, " + configuration(b, title) + ", embedded etcd.",
 	}
-	if b.tools.baseline != "" {
-		items = append(items, "The baseline is gregor from "+filepath.Base(b.tools.baseline)+", with the same configuration.")
+	if b.Tools.Baseline != "" {
+		items = append(items, "The baseline is gregor from "+filepath.Base(b.Tools.Baseline)+", with the same configuration.")
 	}
-	if !b.noKafka {
+	if !b.NoKafka {
 		items = append(items,
 			fmt.Sprintf("Apache Kafka %s, KRaft, default configuration, %s, JVM flags of its own start script (`%s`).",
-				harness.KafkaVersion, c.java, strings.Join(kafkaJVM, " ")),
+				harness.KafkaVersion, c.java, strings.Join(brokers.KafkaJVM, " ")),
 			fmt.Sprintf("Before Kafka is measured, it runs the scenario's load until its compiler threads take less than %.0f%% of its CPU time, or "+
-				"until a time limit. Kafka's CPU time leaves the compiler threads out, except where a scenario measures a start.", 100*quietShare))
+				"until a time limit. Kafka's CPU time leaves the compiler threads out, except where a scenario measures a start.", 100*brokers.QuietShare))
 	}
-	if realTime() {
+	if machine.RealTime() {
 		items = append(items, "Brokers and client ran as real-time threads that take turns (SCHED_RR), ahead of all other work on the machine.")
 	}
 	switch title {
 	case bucketReport:
-		items = append(items, b.bucketMethod()...)
+		items = append(items, bucketMethod(b)...)
 	case zonesReport:
-		items = append(items, b.zonesMethod()...)
+		items = append(items, racks.ZonesMethod(b)...)
 	case productionReport:
-		items = append(items, b.productionMethod()...)
+		items = append(items, productionMethod(b)...)
 	case mainReport:
-		items = append(items, b.durableMethod()...)
+		items = append(items, durableMethod(b)...)
 	default:
-		items = append(items, b.method()...)
+		items = append(items, method(b)...)
 	}
-	if b.fill {
+	if b.Fill {
 		items = append(items, "Free memory was first filled with page cache: a virtual machine charges the first use of memory to the process that "+
 			"touches it, at a multiple of what is measured here. Repetitions that still had to pay show as the greatest in their line.")
 	}
 	head := fmt.Sprintf("Written by `bench` on %s, in %s.\n\n", c.began.UTC().Format("2006-01-02 15:04 UTC"), time.Since(c.began).Round(time.Second))
 	for _, item := range items {
-		head += wrap("- "+item, "  ") + "\n"
+		head += report.Wrap("- "+item, "  ") + "\n"
 	}
 	return head
 }
 
-func (b *bench) method() []string {
+func method(b *suite.Bench) []string {
 	return []string{
 		fmt.Sprintf("Both brokers: `%s`, data on the same file system. Replication factor 1 and no fsync, unless a scenario says otherwise.",
-			strings.Join(common, " ")),
+			strings.Join(brokers.Common, " ")),
 		fmt.Sprintf("A single broker runs on CPU %d and the client on CPU %d. Clusters, and the brokers of 3.6 to 3.8, 21, 26 and 28, share both CPUs with the client. "+
 			"Up to %d repetitions, taking turns; median (least–most). CPU is the broker process's own clock. System calls are counted in one more "+
-			"repetition, because counting costs.", brokerCPU, clientCPU, b.reps),
+			"repetition, because counting costs.", machine.BrokerCPU, machine.ClientCPU, b.Reps),
 		fmt.Sprintf("Bulk produce and fetch: %d MiB of records a repetition, and half of that in 3.1 to 3.5 and 16. Client: requests encoded before, five "+
-			"in flight, idempotent, acks=all; fetched records are dropped in the kernel (MSG_TRUNC).", b.size/megabyte),
+			"in flight, idempotent, acks=all; fetched records are dropped in the kernel (MSG_TRUNC).", b.Size/machine.Megabyte),
 		"Floor: the same bytes over the same loopback with nothing but CRC-32C and pwrite (produce), sendfile of gregor's own files in the same " +
 			"chunks (fetch), echo (latency), exec and listen of a static Go program (start), three single-threaded servers (small batches).",
 		"Right before a subject writes in bulk, a file of that size is written and deleted, so that all get equally warm memory.",
 	}
 }
 
-func (b *bench) bucketMethod() []string {
+func bucketMethod(b *suite.Bench) []string {
 	return []string{
 		"The bucket is an S3 server inside the benchmark, on loopback, with TLS 1.3 and its objects in memory. No real cloud was measured. " +
 			"A scenario says where the bucket delays its responses.",
 		fmt.Sprintf("A single broker runs on CPU %d, and the client and the bucket on CPU %d. Median (least–most). CPU is the broker process's "+
-			"own clock. Replication factor 1, unless a scenario says otherwise.", brokerCPU, clientCPU),
-		fmt.Sprintf("Brokers with tiered topics copy and delete sooner than by default, so that the run need not wait: `%s`.", strings.Join(eagerTiering, " ")),
+			"own clock. Replication factor 1, unless a scenario says otherwise.", machine.BrokerCPU, machine.ClientCPU),
+		fmt.Sprintf("Brokers with tiered topics copy and delete sooner than by default, so that the run need not wait: `%s`.", strings.Join(buckets.EagerTiering, " ")),
 	}
 }
 
-func (b *bench) productionMethod() []string {
+func productionMethod(b *suite.Bench) []string {
 	return []string{
 		"Brokers and clients share both CPUs. Median (least–most). CPU is the broker process's own clock. Private memory is `Pss_Anon`. " +
 			"Bytes read are `rchar` in `/proc/PID/io`, which includes the page cache and sockets, but not Kafka's mapped indexes.",
 		fmt.Sprintf("A full partition has a sealed segment of %d MiB and a half-full active segment, in batches of 4.2 KB with rising timestamps. "+
 			"gregor writes one such partition. The others have hard links to its sealed segment, so they share its page cache, and a sparse "+
-			"copy of its active segment with complete indexes.", b.full.segment/megabyte),
+			"copy of its active segment with complete indexes.", b.Full.Segment/machine.Megabyte),
 	}
 }
 
 // configuration names the settings that only gregor has in a report.
-func (b *bench) configuration(title string) string {
-	measured := b.tools
+func configuration(b *suite.Bench, title string) string {
+	measured := b.Tools
 	if title == mainReport {
-		measured = measured.withDefaultDurability()
+		measured = measured.WithDefaultDurability()
 	}
-	settings := slices.Concat(measured.mode(), measured.settings)
+	settings := slices.Concat(measured.Mode(), measured.Settings)
 	if len(settings) == 0 {
 		return "default configuration"
 	}
@@ -220,4 +226,19 @@ func javaVersion() string {
 	}
 	first, _, _ := strings.Cut(string(out), "\n")
 	return strings.TrimSpace(first)
+}
+
+// durableMethod describes the main report.
+func durableMethod(b *suite.Bench) []string {
+	return []string{
+		"gregor syncs before it acknowledges, which is its default. Kafka does not sync, which is its default. A row names any other mode. " +
+			"Writes have acks=all. Both brokers: `" + strings.Join(brokers.Common, " ") + "`.",
+		fmt.Sprintf("A modelled disk has ext4, and serves one broker: a write of up to 256 KiB takes %s, writes overlap, and %d begin in a "+
+			"second. Reads and cache flushes cost nothing. Scenarios 41.2 to 41.5 use such disks, the grid names the disk of each point, and the "+
+			"other scenarios use the machine's own disk. W is the time of one direct durable write of 4 KiB, measured beside the turns.", brokers.DiskLatency, brokers.DiskIOPS),
+		fmt.Sprintf("In 1 and 12, the broker runs on CPU %d and the client on CPU %d. Elsewhere, brokers, clients and modelled disks share both "+
+			"CPUs. A point of the grid is one turn. The other figures are the median (least–most) of up to %d turns. CPU is the broker "+
+			"process's own clock, without the disk's.", machine.BrokerCPU, machine.ClientCPU, b.Reps),
+		fmt.Sprintf("Bulk produce writes %d MiB in a turn. The floor is a program that only receives and writes the same bytes, and does not sync.", b.Size/machine.Megabyte),
+	}
 }

@@ -1,179 +1,109 @@
 package main
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/gregor-broker/gregor/bench/orders"
+	"github.com/gregor-broker/gregor/bench/scenario/buckets"
+	"github.com/gregor-broker/gregor/bench/scenario/coordinators"
+	"github.com/gregor-broker/gregor/bench/scenario/delays"
+	"github.com/gregor-broker/gregor/bench/scenario/distance"
+	"github.com/gregor-broker/gregor/bench/scenario/durability"
+	"github.com/gregor-broker/gregor/bench/scenario/fullsegments"
+	"github.com/gregor-broker/gregor/bench/scenario/lifecycle"
+	"github.com/gregor-broker/gregor/bench/scenario/neighbors"
+	"github.com/gregor-broker/gregor/bench/scenario/racks"
+	"github.com/gregor-broker/gregor/bench/scenario/throughput"
+	"github.com/gregor-broker/gregor/bench/scenario/tooling"
+	"github.com/gregor-broker/gregor/bench/suite"
 	"github.com/gregor-broker/gregor/protocol"
-)
-
-// scenario is one part of the report.
-type scenario struct {
-	number string
-	run    func(*bench) error
-	uses   brokerSet
-	// limit is when the scenario counts as hanging, at the default sizes.
-	limit time.Duration
-	// needs names the programs that the scenario needs besides Go.
-	needs string
-	// slow is set if the scenario takes long at any size.
-	slow bool
-}
-
-// brokerSet says which brokers a scenario measures.
-type brokerSet int
-
-const (
-	// singleBrokers are bench.gregor, bench.kafka and bench.floor. They are paused during other scenarios.
-	singleBrokers brokerSet = iota
-	// sharedClusters are bench.clusters. They run until a scenario comes that does not use them.
-	sharedClusters
-	// distantClusters are like sharedClusters, with a delaying proxy between the brokers.
-	distantClusters
-	// encryptedClusters are like sharedClusters, with TLS for producers and replication.
-	encryptedClusters
-	// unpinnedBrokers are bench.unpinned. They too run until a scenario comes that does not use them.
-	unpinnedBrokers
-	// diskBrokers are bench.onDisks. They too run until a scenario comes that does not use them.
-	diskBrokers
-	// ownBrokers are started by the scenario.
-	ownBrokers
 )
 
 // scenarios are in the order in which they run. Scenarios with the same brokers follow each other,
 // so that they share warm JVMs. 26.2 and 15 restart JVMs, and are therefore the last ones with their clusters.
-var scenarios = []scenario{
-	{number: "1", run: (*bench).bulkProduce, limit: 4 * time.Minute},
-	compressedScenario("3.1", protocol.LZ4, 250),
-	compressedScenario("3.2", protocol.Zstd, 250),
-	compressedScenario("3.3", protocol.Snappy, 250),
-	compressedScenario("3.4", protocol.Gzip, 250),
-	compressedScenario("3.5", protocol.Gzip, 16),
-	{number: "4", run: (*bench).warmFetch, limit: 2 * time.Minute},
-	{number: "4.2", run: (*bench).consumerFetch, limit: 2 * time.Minute},
-	{number: "22", run: (*bench).shareBacklog, limit: 3 * time.Minute},
-	{number: "19.1", run: (*bench).flushAlone, limit: 2 * time.Minute},
-	{number: "20", run: (*bench).idleConsumers, limit: 3 * time.Minute},
-	{number: "7", run: (*bench).latency, limit: 3 * time.Minute},
-	{number: "10.1", run: (*bench).commits, limit: 3 * time.Minute},
-	{number: "10.2", run: (*bench).rebalance, limit: 4 * time.Minute},
-	{number: "10.4", run: (*bench).settle, limit: 4 * time.Minute, needs: "Kafka's Java consumer, and Python with librdkafka"},
-	{number: "13", run: (*bench).transactions, limit: 4 * time.Minute},
-	{number: "12", run: (*bench).startAndFootprint, limit: 3 * time.Minute},
-	{number: "41.2", run: (*bench).oneAtATime, uses: diskBrokers, limit: 4 * time.Minute},
-	{number: "41.3", run: (*bench).durableTransactions, uses: diskBrokers, limit: 3 * time.Minute},
-	{number: "41.4", run: (*bench).durableBulk, uses: diskBrokers, limit: 4 * time.Minute},
-	{number: "41.5", run: (*bench).firstWrite, uses: diskBrokers, limit: 4 * time.Minute},
-	{number: gridScenario, run: (*bench).measureGrid, uses: ownBrokers, limit: 25 * time.Minute},
-	{number: "17", run: (*bench).replicatedSmallBatches, uses: sharedClusters, limit: 7 * time.Minute},
-	{number: "18", run: (*bench).sweep, uses: sharedClusters, limit: 4 * time.Minute},
-	{number: "19.2", run: (*bench).flushReplicated, uses: sharedClusters, limit: 3 * time.Minute},
-	{number: "16", run: (*bench).replicatedProduce, uses: sharedClusters, limit: 3 * time.Minute},
-	{number: "26.1", run: (*bench).besideMove, uses: sharedClusters, limit: 4 * time.Minute},
-	{number: "26.2", run: (*bench).besideCatchUp, uses: sharedClusters, limit: 4 * time.Minute, slow: true},
-	{number: "15", run: (*bench).failover, uses: sharedClusters, limit: 10 * time.Minute},
-	{number: "27.1", run: (*bench).distantThroughput, uses: distantClusters, limit: 5 * time.Minute, needs: "Kafka's Java producer"},
-	{number: "27.2", run: (*bench).distantLatency, uses: distantClusters, limit: 6 * time.Minute, needs: "Kafka's Java producer, and Python with librdkafka"},
-	{number: "27.3", run: (*bench).distantCommits, uses: distantClusters, limit: 3 * time.Minute},
-	javaBatchesScenario("3.6", protocol.Zstd, defaultBatchSize, 0.55),
-	javaBatchesScenario("3.7", protocol.LZ4, 26_000, 0.7),
-	javaBatchesScenario("3.8", protocol.Snappy, 24_000, 0.7),
-	{number: "26.3", run: (*bench).besideCompressed, uses: unpinnedBrokers, limit: 3 * time.Minute},
-	{number: "26.4", run: (*bench).besideTLS, uses: unpinnedBrokers, limit: 3 * time.Minute},
-	{number: "26.5", run: (*bench).besideColdCache, uses: unpinnedBrokers, limit: 3 * time.Minute},
-	{number: "26.6", run: (*bench).besideCompaction, uses: unpinnedBrokers, limit: 3 * time.Minute},
-	{number: "26.11", run: (*bench).besideOrdinaryCompressed, uses: unpinnedBrokers, limit: 3 * time.Minute},
-	{number: "26.7", run: (*bench).besideBucketCopy, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
-	{number: "26.8", run: (*bench).besideBucketReader, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
-	{number: "26.9", run: (*bench).besideRestorePoints, uses: ownBrokers, limit: 3 * time.Minute, slow: true},
-	{number: "26.10", run: (*bench).besideScrapes, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "26.12", run: (*bench).besideHealing, uses: ownBrokers, limit: 4 * time.Minute, slow: true},
-	{number: "34.1", run: (*bench).firstBackup, uses: ownBrokers, limit: 4 * time.Minute},
-	{number: "34.2", run: (*bench).busyBackup, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "34.3", run: (*bench).distantLink, uses: ownBrokers, limit: 6 * time.Minute, slow: true},
-	{number: "35.1", run: (*bench).largeHostSmallBatches, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "35.2", run: (*bench).largeHostCatchUp, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "28", run: (*bench).idleWakeups, uses: ownBrokers, limit: 2 * time.Minute},
-	{number: "21", run: (*bench).securedSmallBatches, uses: ownBrokers, limit: 4 * time.Minute},
-	{number: "23", run: (*bench).compaction, uses: ownBrokers, limit: 4 * time.Minute},
-	validationScenario("40.1", avroOrders, 2),
-	validationScenario("40.2", protobufOrders, 3),
-	validationScenario("40.3", jsonOrders, 6),
-	{number: "42.1", run: (*bench).delayedLateness, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "42.2", run: (*bench).waitingRecords, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "42.3", run: (*bench).delayedCosts, uses: ownBrokers, limit: 5 * time.Minute},
-	{number: "42.4", run: (*bench).badJobs, uses: ownBrokers, limit: 5 * time.Minute},
-	{number: "43.1", run: (*bench).adminRequests, uses: ownBrokers, limit: 6 * time.Minute},
-	{number: "43.2", run: (*bench).commands, uses: ownBrokers, limit: 6 * time.Minute, needs: "kcat, and Python with Confluent's serializers"},
-	{number: "24", run: (*bench).manyPartitionsFailover, uses: ownBrokers, limit: 6 * time.Minute},
-	{number: "5", run: (*bench).tlsFetch, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "10.3", run: (*bench).loadCoordinator, uses: ownBrokers, limit: 6 * time.Minute},
-	{number: "25.1", run: (*bench).bucketCPU, uses: ownBrokers, limit: 2 * time.Minute},
-	{number: "25.2", run: (*bench).coldReads, uses: ownBrokers, limit: 4 * time.Minute, slow: true},
-	{number: "25.3", run: (*bench).bucketLatency, uses: ownBrokers, limit: 5 * time.Minute, slow: true},
-	{number: "25.4", run: (*bench).restorePoints, uses: ownBrokers, limit: 10 * time.Minute, slow: true},
-	{number: "25.5", run: (*bench).restores, uses: ownBrokers, limit: 6 * time.Minute, slow: true},
-	{number: "29.1", run: (*bench).zonesCost, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "29.2", run: (*bench).zonesHang, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "29.3", run: (*bench).zonesBeside, uses: ownBrokers, limit: 3 * time.Minute},
-	{number: "29.4", run: (*bench).zonesClients, uses: ownBrokers, limit: 8 * time.Minute},
-	{number: "29.5", run: (*bench).zonesJavaWithKeys, uses: ownBrokers, limit: 5 * time.Minute, needs: "Kafka's Java producer"},
-	realBatchesScenario("30.1", "librdkafka", protocol.LZ4),
-	realBatchesScenario("30.2", "librdkafka", protocol.Zstd),
-	realBatchesScenario("30.3", "Java", protocol.LZ4),
-	realBatchesScenario("30.4", "Java", protocol.Zstd),
-	{number: "31.1", run: (*bench).fullMemory, uses: ownBrokers, limit: 10 * time.Minute},
-	{number: "31.2", run: (*bench).fullReads, uses: ownBrokers, limit: 6 * time.Minute},
-	{number: "31.3", run: (*bench).startAfterKill, uses: ownBrokers, limit: 6 * time.Minute},
-	{number: "31.4", run: (*bench).followerTruncation, uses: ownBrokers, limit: 8 * time.Minute},
-	{number: "31.5", run: (*bench).fullUnderLoad, uses: ownBrokers, limit: 8 * time.Minute},
-}
-
-// obstacle says why this machine cannot run a scenario, or returns nil.
-func (sc scenario) obstacle() error {
-	if sc.uses == diskBrokers {
-		return diskObstacle()
-	}
-	return nil
-}
-
-// runScenario gives a scenario its brokers and runs it. The results are in b.report, also those
-// that a failed scenario had until then.
-func (b *bench) runScenario(sc scenario) error {
-	b.report = &report{}
-	if obstacle := sc.obstacle(); obstacle != nil {
-		b.report.warnings = []string{fmt.Sprintf("SCENARIO %s IS LEFT OUT: %s.", sc.number, obstacle)}
-		b.logf("%s", b.report.warnings[0])
-		return nil
-	}
-	if sc.uses != singleBrokers {
-		defer b.alone(nil)()
-	}
-	if sc.uses != b.running {
-		b.stopClusters()
-		b.stopUnpinned()
-		b.stopDiskBrokers()
-		b.running = sc.uses
-	}
-	var err error
-	switch sc.uses {
-	case sharedClusters:
-		err = b.startClusters()
-	case distantClusters:
-		defer manyThreads(proxyThreads)()
-		err = b.startClusters((*cluster).useProxy)
-	case encryptedClusters:
-		err = b.startClusters((*cluster).useTLS)
-	case unpinnedBrokers:
-		err = b.startUnpinned()
-	case diskBrokers:
-		err = b.startDiskBrokers()
-	}
-	if err != nil {
-		return err
-	}
-	b.tools.profiler.expect(sc.number)
-	defer b.tools.profiler.wait()
-	defer b.report.noteWarmups()
-	return sc.run(b)
+var scenarios = []suite.Scenario{
+	{Number: "1", Run: throughput.BulkProduce, Limit: 4 * time.Minute},
+	throughput.CompressedScenario("3.1", protocol.LZ4, 250),
+	throughput.CompressedScenario("3.2", protocol.Zstd, 250),
+	throughput.CompressedScenario("3.3", protocol.Snappy, 250),
+	throughput.CompressedScenario("3.4", protocol.Gzip, 250),
+	throughput.CompressedScenario("3.5", protocol.Gzip, 16),
+	{Number: "4", Run: throughput.WarmFetch, Limit: 2 * time.Minute},
+	{Number: "4.2", Run: throughput.ConsumerFetch, Limit: 2 * time.Minute},
+	{Number: "22", Run: coordinators.ShareBacklog, Limit: 3 * time.Minute},
+	{Number: "19.1", Run: throughput.FlushAlone, Limit: 2 * time.Minute},
+	{Number: "20", Run: lifecycle.IdleConsumers, Limit: 3 * time.Minute},
+	{Number: "7", Run: throughput.Latency, Limit: 3 * time.Minute},
+	{Number: "10.1", Run: coordinators.Commits, Limit: 3 * time.Minute},
+	{Number: "10.2", Run: coordinators.Rebalance, Limit: 4 * time.Minute},
+	{Number: "10.4", Run: coordinators.Settle, Limit: 4 * time.Minute, Needs: "Kafka's Java consumer, and Python with librdkafka"},
+	{Number: "13", Run: coordinators.Transactions, Limit: 4 * time.Minute},
+	{Number: "12", Run: lifecycle.StartAndFootprint, Limit: 3 * time.Minute},
+	{Number: "41.2", Run: durability.OneAtATime, Uses: suite.DiskBrokers, Limit: 4 * time.Minute},
+	{Number: "41.3", Run: durability.Transactions, Uses: suite.DiskBrokers, Limit: 3 * time.Minute},
+	{Number: "41.4", Run: durability.Bulk, Uses: suite.DiskBrokers, Limit: 4 * time.Minute},
+	{Number: "41.5", Run: durability.FirstWrite, Uses: suite.DiskBrokers, Limit: 4 * time.Minute},
+	{Number: durability.GridScenario, Run: durability.MeasureGrid, Uses: suite.OwnBrokers, Limit: 25 * time.Minute},
+	{Number: "17", Run: throughput.ReplicatedSmallBatches, Uses: suite.SharedClusters, Limit: 7 * time.Minute},
+	{Number: "18", Run: throughput.Sweep, Uses: suite.SharedClusters, Limit: 4 * time.Minute},
+	{Number: "19.2", Run: throughput.FlushReplicated, Uses: suite.SharedClusters, Limit: 3 * time.Minute},
+	{Number: "16", Run: throughput.ReplicatedProduce, Uses: suite.SharedClusters, Limit: 3 * time.Minute},
+	{Number: "26.1", Run: neighbors.Move, Uses: suite.SharedClusters, Limit: 4 * time.Minute},
+	{Number: "26.2", Run: neighbors.CatchUp, Uses: suite.SharedClusters, Limit: 4 * time.Minute, Slow: true},
+	{Number: "15", Run: lifecycle.Failover, Uses: suite.SharedClusters, Limit: 10 * time.Minute},
+	{Number: "27.1", Run: distance.Throughput, Uses: suite.DistantClusters, Limit: 5 * time.Minute, Needs: "Kafka's Java producer"},
+	{Number: "27.2", Run: distance.Latency, Uses: suite.DistantClusters, Limit: 6 * time.Minute, Needs: "Kafka's Java producer, and Python with librdkafka"},
+	{Number: "27.3", Run: distance.Commits, Uses: suite.DistantClusters, Limit: 3 * time.Minute},
+	throughput.JavaBatchesScenario("3.6", protocol.Zstd, suite.DefaultBatchSize, 0.55),
+	throughput.JavaBatchesScenario("3.7", protocol.LZ4, 26_000, 0.7),
+	throughput.JavaBatchesScenario("3.8", protocol.Snappy, 24_000, 0.7),
+	{Number: "26.3", Run: neighbors.Compressed, Uses: suite.UnpinnedBrokers, Limit: 3 * time.Minute},
+	{Number: "26.4", Run: neighbors.TLS, Uses: suite.UnpinnedBrokers, Limit: 3 * time.Minute},
+	{Number: "26.5", Run: neighbors.ColdCache, Uses: suite.UnpinnedBrokers, Limit: 3 * time.Minute},
+	{Number: "26.6", Run: neighbors.Compaction, Uses: suite.UnpinnedBrokers, Limit: 3 * time.Minute},
+	{Number: "26.11", Run: neighbors.OrdinaryCompressed, Uses: suite.UnpinnedBrokers, Limit: 3 * time.Minute},
+	{Number: "26.7", Run: neighbors.BucketCopy, Uses: suite.OwnBrokers, Limit: 3 * time.Minute, Slow: true},
+	{Number: "26.8", Run: neighbors.BucketReader, Uses: suite.OwnBrokers, Limit: 3 * time.Minute, Slow: true},
+	{Number: "26.9", Run: neighbors.RestorePoints, Uses: suite.OwnBrokers, Limit: 3 * time.Minute, Slow: true},
+	{Number: "26.10", Run: neighbors.Scrapes, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "26.12", Run: neighbors.Healing, Uses: suite.OwnBrokers, Limit: 4 * time.Minute, Slow: true},
+	{Number: "34.1", Run: buckets.FirstBackup, Uses: suite.OwnBrokers, Limit: 4 * time.Minute},
+	{Number: "34.2", Run: buckets.BusyBackup, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "34.3", Run: buckets.DistantLink, Uses: suite.OwnBrokers, Limit: 6 * time.Minute, Slow: true},
+	{Number: "35.1", Run: throughput.LargeHostSmallBatches, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "35.2", Run: throughput.LargeHostCatchUp, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "28", Run: lifecycle.IdleWakeups, Uses: suite.OwnBrokers, Limit: 2 * time.Minute},
+	{Number: "21", Run: throughput.SecuredSmallBatches, Uses: suite.OwnBrokers, Limit: 4 * time.Minute},
+	{Number: "23", Run: lifecycle.Compaction, Uses: suite.OwnBrokers, Limit: 4 * time.Minute},
+	throughput.ValidationScenario("40.1", orders.Avro, 2),
+	throughput.ValidationScenario("40.2", orders.Protobuf, 3),
+	throughput.ValidationScenario("40.3", orders.JSON, 6),
+	{Number: "42.1", Run: delays.Lateness, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "42.2", Run: delays.WaitingRecords, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "42.3", Run: delays.Costs, Uses: suite.OwnBrokers, Limit: 5 * time.Minute},
+	{Number: "42.4", Run: delays.BadJobs, Uses: suite.OwnBrokers, Limit: 5 * time.Minute},
+	{Number: "43.1", Run: tooling.AdminRequests, Uses: suite.OwnBrokers, Limit: 6 * time.Minute},
+	{Number: "43.2", Run: tooling.Commands, Uses: suite.OwnBrokers, Limit: 6 * time.Minute, Needs: "kcat, and Python with Confluent's serializers"},
+	{Number: "24", Run: lifecycle.ManyPartitionsFailover, Uses: suite.OwnBrokers, Limit: 6 * time.Minute},
+	{Number: "5", Run: throughput.TLSFetch, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "10.3", Run: coordinators.LoadCoordinator, Uses: suite.OwnBrokers, Limit: 6 * time.Minute},
+	{Number: "25.1", Run: buckets.CPU, Uses: suite.OwnBrokers, Limit: 2 * time.Minute},
+	{Number: "25.2", Run: buckets.ColdReads, Uses: suite.OwnBrokers, Limit: 4 * time.Minute, Slow: true},
+	{Number: "25.3", Run: buckets.Latency, Uses: suite.OwnBrokers, Limit: 5 * time.Minute, Slow: true},
+	{Number: "25.4", Run: buckets.RestorePoints, Uses: suite.OwnBrokers, Limit: 10 * time.Minute, Slow: true},
+	{Number: "25.5", Run: buckets.Restores, Uses: suite.OwnBrokers, Limit: 6 * time.Minute, Slow: true},
+	{Number: "29.1", Run: racks.Cost, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "29.2", Run: racks.Hang, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "29.3", Run: racks.Beside, Uses: suite.OwnBrokers, Limit: 3 * time.Minute},
+	{Number: "29.4", Run: racks.Clients, Uses: suite.OwnBrokers, Limit: 8 * time.Minute},
+	{Number: "29.5", Run: racks.JavaWithKeys, Uses: suite.OwnBrokers, Limit: 5 * time.Minute, Needs: "Kafka's Java producer"},
+	throughput.RealBatchesScenario("30.1", "librdkafka", protocol.LZ4),
+	throughput.RealBatchesScenario("30.2", "librdkafka", protocol.Zstd),
+	throughput.RealBatchesScenario("30.3", "Java", protocol.LZ4),
+	throughput.RealBatchesScenario("30.4", "Java", protocol.Zstd),
+	{Number: "31.1", Run: fullsegments.Memory, Uses: suite.OwnBrokers, Limit: 10 * time.Minute},
+	{Number: "31.2", Run: fullsegments.Reads, Uses: suite.OwnBrokers, Limit: 6 * time.Minute},
+	{Number: "31.3", Run: fullsegments.StartAfterKill, Uses: suite.OwnBrokers, Limit: 6 * time.Minute},
+	{Number: "31.4", Run: fullsegments.FollowerTruncation, Uses: suite.OwnBrokers, Limit: 8 * time.Minute},
+	{Number: "31.5", Run: fullsegments.UnderLoad, Uses: suite.OwnBrokers, Limit: 8 * time.Minute},
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/gregor-broker/gregor/bench/suite"
 )
 
 // The titles of the reports. Only the main report shows gregor's default, and all others have write caching.
@@ -40,17 +42,17 @@ func inMainReport(number string) bool {
 
 // selectScenarios returns the scenarios that the flags -only and -caching ask for, and the title of their report. In -only, 10 asks for all
 // of 10.1, 10.2... A run has one mode, which is the default only if all of its scenarios are in the main report.
-func selectScenarios(only string, caching bool) (list []scenario, title string, err error) {
+func selectScenarios(only string, caching bool) (list []suite.Scenario, title string, err error) {
 	asked := strings.Split(only, ",")
 	for _, sc := range scenarios {
-		whole, _, _ := strings.Cut(sc.number, ".")
-		usual := caching && reportOf(sc.number) == cachingReport || !caching && inMainReport(sc.number)
-		if only == "" && usual || slices.Contains(asked, sc.number) || slices.Contains(asked, whole) {
+		whole, _, _ := strings.Cut(sc.Number, ".")
+		usual := caching && reportOf(sc.Number) == cachingReport || !caching && inMainReport(sc.Number)
+		if only == "" && usual || slices.Contains(asked, sc.Number) || slices.Contains(asked, whole) {
 			list = append(list, sc)
 		}
 	}
 	some := func(holds func(number string) bool) bool {
-		return slices.ContainsFunc(list, func(sc scenario) bool { return holds(sc.number) })
+		return slices.ContainsFunc(list, func(sc suite.Scenario) bool { return holds(sc.Number) })
 	}
 	switch {
 	case len(list) == 0:
@@ -59,8 +61,8 @@ func selectScenarios(only string, caching bool) (list []scenario, title string, 
 		return list, mainReport, nil
 	case some(func(number string) bool { return reportOf(number) == mainReport }):
 		return nil, "", errors.New("scenario 41 measures gregor's default: run it without -caching, and without scenarios that need write caching")
-	case some(func(number string) bool { return reportOf(number) != reportOf(list[0].number) }):
+	case some(func(number string) bool { return reportOf(number) != reportOf(list[0].Number) }):
 		return list, cachingReport, nil
 	}
-	return list, reportOf(list[0].number), nil
+	return list, reportOf(list[0].Number), nil
 }

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/bench/suite"
 )
 
 func TestSelectScenarios(t *testing.T) {
@@ -23,10 +26,33 @@ func TestSelectScenarios(t *testing.T) {
 		list, title, err := selectScenarios(c.only, c.caching)
 		var numbers []string
 		for _, sc := range list {
-			numbers = append(numbers, sc.number)
+			numbers = append(numbers, sc.Number)
 		}
 		if title != c.title || strings.Join(numbers, " ") != c.numbers || (err != nil) != (c.title == "") {
 			t.Errorf("-only %q -caching=%t: %q with %v, %v", c.only, c.caching, title, numbers, err)
+		}
+	}
+}
+
+func TestWanted(t *testing.T) {
+	for _, c := range []struct {
+		only, number string
+		want         bool
+	}{
+		{"", "10.1", true},
+		{"10", "10.1", true},
+		{"10.1", "10.1", true},
+		{"10.1", "10.2", false},
+		{"1", "10.1", false},
+		{"1,10.3", "10.3", true},
+		{"1", "1", true},
+		{"", "25.1", false},
+		{"25", "25.1", true},
+		{"1", "12", false},
+	} {
+		list, _, err := selectScenarios(c.only, true)
+		if got := slices.ContainsFunc(list, func(sc suite.Scenario) bool { return sc.Number == c.number }); got != c.want || err != nil {
+			t.Errorf("-only %q, scenario %s: %v, %v", c.only, c.number, got, err)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/gregor-broker/gregor/bench/suite"
 )
 
 // supervisor has a worker process run the scenarios. After a scenario that failed or hung, it kills
@@ -35,7 +37,7 @@ type result struct {
 }
 
 // run returns the errors of all scenarios. Once ctx ends, the remaining scenarios fail at once.
-func (s *supervisor) run(ctx context.Context, list []scenario) error {
+func (s *supervisor) run(ctx context.Context, list []suite.Scenario) error {
 	defer s.endWorker()
 	var results []result
 	var failures error
@@ -46,16 +48,16 @@ func (s *supervisor) run(ctx context.Context, list []scenario) error {
 			o.Error = err.Error()
 		}
 		if o.Error != "" {
-			failures = errors.Join(failures, fmt.Errorf("scenario %s: %s", sc.number, o.Error))
+			failures = errors.Join(failures, fmt.Errorf("scenario %s: %s", sc.Number, o.Error))
 			s.endWorker()
 		}
-		results = append(results, result{o, sc.number, time.Since(began)})
+		results = append(results, result{o, sc.Number, time.Since(began)})
 		failures = errors.Join(failures, s.progress(results))
 	}
 	return failures
 }
 
-func (s *supervisor) runOne(ctx context.Context, sc scenario) (o outcome, err error) {
+func (s *supervisor) runOne(ctx context.Context, sc suite.Scenario) (o outcome, err error) {
 	if ctx.Err() != nil {
 		return o, fmt.Errorf("not run: %w", context.Cause(ctx))
 	}
@@ -64,10 +66,10 @@ func (s *supervisor) runOne(ctx context.Context, sc scenario) (o outcome, err er
 			return o, err
 		}
 	}
-	limit := time.Duration(s.patience * float64(sc.limit))
+	limit := time.Duration(s.patience * float64(sc.Limit))
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no result within %s", limit))
 	defer cancel()
-	if _, err := fmt.Fprintln(s.worker.numbers, sc.number); err != nil {
+	if _, err := fmt.Fprintln(s.worker.numbers, sc.Number); err != nil {
 		return o, fmt.Errorf("the worker process has ended: %w", err)
 	}
 	done := make(chan outcome, 1)

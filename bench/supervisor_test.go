@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/bench/suite"
 )
 
 // fakeWorker reports its process id as the body of each scenario. In scenario 2 it fails, in 3 it
@@ -34,13 +36,13 @@ func fakeSupervisor(t *testing.T, fifo string, last *[]result) *supervisor {
 func TestSupervisorGoesOnAfterFailures(t *testing.T) {
 	var results []result
 	s := fakeSupervisor(t, os.DevNull, &results)
-	err := s.run(t.Context(), []scenario{
-		{number: "1", limit: time.Hour},
-		{number: "10", limit: time.Hour},
-		{number: "2", limit: time.Hour},
-		{number: "3", limit: time.Hour},
-		{number: "4", limit: time.Millisecond},
-		{number: "5", limit: time.Hour},
+	err := s.run(t.Context(), []suite.Scenario{
+		{Number: "1", Limit: time.Hour},
+		{Number: "10", Limit: time.Hour},
+		{Number: "2", Limit: time.Hour},
+		{Number: "3", Limit: time.Hour},
+		{Number: "4", Limit: time.Millisecond},
+		{Number: "5", Limit: time.Hour},
 	})
 	if err == nil || len(results) != 6 {
 		t.Fatalf("%d results, error %v", len(results), err)
@@ -83,7 +85,7 @@ func TestSupervisorEndsWhatAWorkerStarted(t *testing.T) {
 		childEnded <- err
 	}()
 	var results []result
-	err := fakeSupervisor(t, fifo, &results).run(ctx, []scenario{{number: "4", limit: time.Hour}, {number: "5", limit: time.Hour}})
+	err := fakeSupervisor(t, fifo, &results).run(ctx, []suite.Scenario{{Number: "4", Limit: time.Hour}, {Number: "5", Limit: time.Hour}})
 	if want := "scenario 4: interrupted\nscenario 5: not run: interrupted"; err == nil || err.Error() != want {
 		t.Errorf("error %v, want %q", err, want)
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"github.com/gregor-broker/gregor/bench/suite"
 )
 
 // workerVariable is set in a worker's environment, to the JSON of its workplace.
@@ -29,12 +31,12 @@ type outcome struct {
 
 // work runs the scenarios whose numbers arrive on standard input, one on each line, and writes an
 // outcome for each to standard output.
-func (b *bench) work(place string) error {
+func work(b *suite.Bench, place string) error {
 	var w workplace
 	if err := json.Unmarshal([]byte(place), &w); err != nil {
 		return fmt.Errorf("%s: %w", workerVariable, err)
 	}
-	b.tools.gregor, b.tools.floor, b.dir, b.memoryDir = w.Gregor, w.Floor, w.Dir, w.MemoryDir
+	b.Tools.Gregor, b.Tools.Floor, b.Dir, b.MemoryDir = w.Gregor, w.Floor, w.Dir, w.MemoryDir
 	numbers := make(chan string, 1)
 	go func() {
 		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -44,21 +46,21 @@ func (b *bench) work(place string) error {
 		_ = syscall.Kill(-os.Getpid(), syscall.SIGKILL)
 		close(numbers)
 	}()
-	defer b.stop()
-	if err := b.start(); err != nil {
+	defer b.Stop()
+	if err := b.Start(); err != nil {
 		return err
 	}
 	for number := range numbers {
-		at := slices.IndexFunc(scenarios, func(sc scenario) bool { return sc.number == number })
+		at := slices.IndexFunc(scenarios, func(sc suite.Scenario) bool { return sc.Number == number })
 		if at < 0 {
 			return fmt.Errorf("no scenario %q", number)
 		}
 		var o outcome
-		if err := b.runScenario(scenarios[at]); err != nil {
+		if err := b.RunScenario(scenarios[at]); err != nil {
 			o.Error = err.Error()
 		}
-		o.Aims, o.KafkaFaster, o.Warnings = b.report.aims, b.report.kafkaFaster, b.report.warnings
-		o.Body, o.Plot, o.PlotTitle = b.report.body.String(), b.report.plot, b.report.plotTitle
+		o.Aims, o.KafkaFaster, o.Warnings = b.Report.Aims, b.Report.KafkaFaster, b.Report.Warnings
+		o.Body, o.Plot, o.PlotTitle = b.Report.Body.String(), b.Report.Plot, b.Report.PlotTitle
 		if err := json.NewEncoder(os.Stdout).Encode(o); err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** All runs share one warm JVM. realproducer.go describes the input and the output. */
+/** All runs share one warm JVM. real_producer.go describes the input and the output. */
 public class TimedProducer {
     public static void main(String[] args) {
         for (var in = new Scanner(System.in); in.hasNext(); ) {

@@ -1,4 +1,4 @@
-"""A producer of the library that the argument names. realproducer.go describes the input and the output."""
+"""A producer of the library that the argument names. real_producer.go describes the input and the output."""
 import contextlib
 import functools
 import gc

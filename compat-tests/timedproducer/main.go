@@ -1,5 +1,5 @@
 // Command timedproducer is the benchmark's producer for franz-go and sarama. Its argument is the library.
-// bench/realproducer.go describes the input and the output.
+// bench/clients/real_producer.go describes the input and the output.
 package main
 
 import (

@@ -1,0 +1,2 @@
+// Package delayproxy delays the connections between brokers, as a long distance does.
+package delayproxy

@@ -1,0 +1,2 @@
+// Package delays measures topics with delivery.delay.ms, and the retries of share groups.
+package delays

@@ -1,0 +1,2 @@
+// Package distance measures brokers that are far from each other.
+package distance

@@ -1,0 +1,2 @@
+// Package durability measures gregor's default, which syncs before it acknowledges, on a modelled disk and on the grid of loads.
+package durability

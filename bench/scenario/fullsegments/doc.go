@@ -1,0 +1,2 @@
+// Package fullsegments measures a broker whose partitions have full segments.
+package fullsegments

@@ -1,0 +1,2 @@
+// Package lifecycle measures starts, failovers, idle brokers and compaction.
+package lifecycle

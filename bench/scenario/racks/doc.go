@@ -1,0 +1,2 @@
+// Package racks measures replication between zones through a bucket.
+package racks

@@ -1,0 +1,2 @@
+// Package tooling measures administrative requests and gregor's commands.
+package tooling

@@ -39,3 +39,17 @@ func Code(err error) int16 {
 	}
 	return kerr.UnknownServerError.Code
 }
+
+// explainedError is a Kafka error with an explanation for the client and the log.
+type explainedError struct {
+	code *kerr.Error
+	msg  string
+}
+
+func (e *explainedError) Error() string { return e.code.Message + ": " + e.msg }
+func (e *explainedError) Unwrap() error { return e.code }
+
+// Errorf returns an error that wraps a Kafka error code, and whose text begins with the name of that code.
+func Errorf(code *kerr.Error, format string, args ...any) error {
+	return &explainedError{code: code, msg: fmt.Sprintf(format, args...)}
+}

@@ -86,3 +86,8 @@ func (l *Log) abortedIn(segs []*segment, i int) ([]abortedTxn, error) {
 	}
 	return segs[i].txns.all()
 }
+
+// abortedEntry is for the transaction that the last batch of ps has aborted.
+func abortedEntry(ps *producers, done endedTxn) abortedTxn {
+	return abortedTxn{producerID: done.producerID, firstOffset: done.firstOffset, lastOffset: done.lastOffset, lastStableOffset: ps.stableAfter(done)}
+}

@@ -123,7 +123,7 @@ func (l *Log) examine(s *segment, ms int64) error {
 			return errEnough
 		}
 		if youngest = b.MaxTimestamp(); youngest < ms && b.Codec() != protocol.None && !b.LogAppendTime() {
-			if found, ok, err := l.inflater.firstRecord(b, func(_, ts int64) bool { return ts >= ms }); ok && err == nil {
+			if found, ok, err := l.firstRecord(b, func(_, ts int64) bool { return ts >= ms }); ok && err == nil {
 				youngest = found.Timestamp
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -11,9 +12,9 @@ import (
 
 // writeFileAtomic replaces a small file so that a crash leaves the old or the new contents, never a mixture: temporary
 // file, fsync, rename, fsync of the directory.
-func writeFileAtomic(fs vfs.FS, name string, data []byte) error {
+func writeFileAtomic(fsys vfs.FS, name string, data []byte) error {
 	tmp := name + tmpSuffix
-	f, err := fs.Create(tmp)
+	f, err := fsys.Create(tmp)
 	if err != nil {
 		return err
 	}
@@ -28,28 +29,28 @@ func writeFileAtomic(fs vfs.FS, name string, data []byte) error {
 	if err := f.Close(); err != nil {
 		return err
 	}
-	return renameDurably(fs, tmp, name)
+	return renameDurably(fsys, tmp, name)
 }
 
 // renameDurably renames a file or a directory within its directory. After an error nobody knows which name the disk has.
-func renameDurably(fs vfs.FS, from, to string) error {
-	if err := fs.Rename(from, to); err != nil {
+func renameDurably(fsys vfs.FS, from, to string) error {
+	if err := fsys.Rename(from, to); err != nil {
 		return err
 	}
-	return fs.SyncDir(path.Dir(to))
+	return fsys.SyncDir(path.Dir(to))
 }
 
 // removeDurably removes a file, which may be gone already.
-func removeDurably(fs vfs.FS, name string) error {
-	if err := fs.Remove(name); err != nil && !errors.Is(err, errNotExist) {
+func removeDurably(fsys vfs.FS, name string) error {
+	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return fs.SyncDir(path.Dir(name))
+	return fsys.SyncDir(path.Dir(name))
 }
 
 // readFile reads a file whole. The limit guards against a file that is not what it should be.
-func readFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
-	f, err := fs.Open(name)
+func readFile(fsys vfs.FS, name string, limit int64) ([]byte, error) {
+	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, err
 	}

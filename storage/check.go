@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -34,11 +35,28 @@ import (
 //
 // TestProduceErrorsLikeKafka holds what a Kafka 4.3.1 answered to each.
 
+// checkOptions go with checkProduced.
+type checkOptions struct {
+	// fromClient is false for the broker's own records, which may be several batches, and control batches.
+	fromClient bool
+	Version    int16 // of the Produce request
+	Now        time.Time
+	Inspector  Inspector // may be nil
+	// found is set by checkProduced.
+	found findings
+}
+
+// findings are what the append has to know of a check.
+type findings struct {
+	unopened  bool // the records were not read, so the header may claim what they do not say
+	stampTime bool // the time of the append becomes the time of the records
+}
+
 // checkProduced checks records that a client or the broker itself wants to append. It returns them, changed in place or
 // made anew as the topic's configuration asks. It holds no lock: all that costs time with the size of a batch happens
 // here.
-func checkProduced(records []byte, tp *TopicPartition, cfg *LogConfig, opts *AppendOptions, in *inflater) ([]byte, error) {
-	if opts.Origin == Client {
+func checkProduced(records []byte, tp *TopicPartition, cfg *LogConfig, opts *checkOptions, in *inflater) ([]byte, error) {
+	if opts.fromClient {
 		return checkClient(records, tp, cfg, opts, in)
 	}
 	total := 0
@@ -47,7 +65,7 @@ func checkProduced(records []byte, tp *TopicPartition, cfg *LogConfig, opts *App
 		if err != nil {
 			return nil, err
 		}
-		if err := checkHeader(b, opts.Origin); err != nil {
+		if err := checkHeader(b, opts.fromClient); err != nil {
 			return nil, err
 		}
 		if !b.ValidCRC() {
@@ -61,30 +79,30 @@ func checkProduced(records []byte, tp *TopicPartition, cfg *LogConfig, opts *App
 		rest = next
 	}
 	if total == 0 {
-		return nil, clientErrorf(kerr.InvalidRecord, "no record batch")
+		return nil, protocol.Errorf(kerr.InvalidRecord, "no record batch")
 	}
 	if int64(total) > cfg.SegmentBytes {
-		return nil, clientErrorf(kerr.RecordListTooLarge, "%d bytes, segments hold %d", total, cfg.SegmentBytes)
+		return nil, protocol.Errorf(kerr.RecordListTooLarge, "%d bytes, segments hold %d", total, cfg.SegmentBytes)
 	}
 	return records, nil
 }
 
-func checkClient(records []byte, tp *TopicPartition, cfg *LogConfig, opts *AppendOptions, in *inflater) ([]byte, error) {
+func checkClient(records []byte, tp *TopicPartition, cfg *LogConfig, opts *checkOptions, in *inflater) ([]byte, error) {
 	b, rest, err := protocol.NextBatch(records)
 	if protocol.IsBatchShort(err) {
-		return nil, clientErrorf(kerr.InvalidRecord, "no whole record batch in %d bytes", len(records))
+		return nil, protocol.Errorf(kerr.InvalidRecord, "no whole record batch in %d bytes", len(records))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if b.Codec() == protocol.Zstd && opts.Version < 7 {
-		return nil, clientErrorf(kerr.UnsupportedCompressionType, "zstd needs Produce v7, the request is v%d", opts.Version)
+		return nil, protocol.Errorf(kerr.UnsupportedCompressionType, "zstd needs Produce v7, the request is v%d", opts.Version)
 	}
 	if _, _, err := protocol.NextBatch(rest); !protocol.IsBatchShort(err) {
-		return nil, clientErrorf(kerr.InvalidRecord, "more than one record batch")
+		return nil, protocol.Errorf(kerr.InvalidRecord, "more than one record batch")
 	}
 	if off := b.BaseOffset(); off != 0 {
-		return nil, clientErrorf(kerr.InvalidRecord, "base offset is %d instead of 0", off)
+		return nil, protocol.Errorf(kerr.InvalidRecord, "base offset is %d instead of 0", off)
 	}
 	if int64(len(b)) > int64(cfg.MaxMessageBytes) {
 		return nil, errTooLarge(len(b), cfg)
@@ -93,30 +111,30 @@ func checkClient(records []byte, tp *TopicPartition, cfg *LogConfig, opts *Appen
 		return nil, errCRC(b)
 	}
 	if int64(len(b)) > cfg.SegmentBytes {
-		return nil, clientErrorf(kerr.RecordListTooLarge, "%d bytes, segments hold %d", len(b), cfg.SegmentBytes)
+		return nil, protocol.Errorf(kerr.RecordListTooLarge, "%d bytes, segments hold %d", len(b), cfg.SegmentBytes)
 	}
-	if err := checkHeader(b, opts.Origin); err != nil {
+	if err := checkHeader(b, opts.fromClient); err != nil {
 		return nil, err
 	}
 	if b.IsControl() {
-		return nil, clientErrorf(kerr.InvalidRecord, "clients may not write control records")
+		return nil, protocol.Errorf(kerr.InvalidRecord, "clients may not write control records")
 	}
 	return checkRecords(b, tp, cfg, opts, in)
 }
 
 // checkHeader checks what must hold for any batch that gets new offsets. What a coordinator writes for a producer (the
 // offsets of its transaction) has no sequence.
-func checkHeader(b protocol.Batch, origin Origin) error {
+func checkHeader(b protocol.Batch, fromClient bool) error {
 	count, span := b.Count(), int64(b.LastOffsetDelta())+1
 	switch {
 	case span <= 0:
-		return clientErrorf(kerr.InvalidRecord, "last offset delta is %d", span-1)
+		return protocol.Errorf(kerr.InvalidRecord, "last offset delta is %d", span-1)
 	case count <= 0:
-		return clientErrorf(kerr.InvalidRecord, "record count is %d", count)
+		return protocol.Errorf(kerr.InvalidRecord, "record count is %d", count)
 	case span != int64(count):
-		return clientErrorf(kerr.InvalidRecord, "%d records take %d offsets", count, span)
-	case origin == Client && !b.IsControl() && b.ProducerID() >= 0 && b.BaseSequence() < 0:
-		return clientErrorf(kerr.InvalidRecord, "producer %d without a sequence", b.ProducerID())
+		return protocol.Errorf(kerr.InvalidRecord, "%d records take %d offsets", count, span)
+	case fromClient && !b.IsControl() && b.ProducerID() >= 0 && b.BaseSequence() < 0:
+		return protocol.Errorf(kerr.InvalidRecord, "producer %d without a sequence", b.ProducerID())
 	}
 	return nil
 }
@@ -136,31 +154,31 @@ func checkReplicated(records []byte, leaderEpoch int32) ([]byte, error) {
 			return nil, errCRC(b)
 		}
 		if b.LeaderEpoch() > leaderEpoch {
-			return nil, clientErrorf(kerr.CorruptMessage, "a batch of leader epoch %d from the leader of epoch %d", b.LeaderEpoch(), leaderEpoch)
+			return nil, protocol.Errorf(kerr.CorruptMessage, "a batch of leader epoch %d from the leader of epoch %d", b.LeaderEpoch(), leaderEpoch)
 		}
 		whole += len(b)
 		rest = next
 	}
 	if whole == 0 {
-		return nil, clientErrorf(kerr.CorruptMessage, "no whole record batch in %d bytes", len(records))
+		return nil, protocol.Errorf(kerr.CorruptMessage, "no whole record batch in %d bytes", len(records))
 	}
 	return records[:whole], nil
 }
 
 func errTooLarge(size int, cfg *LogConfig) error {
-	return clientErrorf(kerr.MessageTooLarge, "batch of %d bytes, max.message.bytes is %d", size, cfg.MaxMessageBytes)
+	return protocol.Errorf(kerr.MessageTooLarge, "batch of %d bytes, max.message.bytes is %d", size, cfg.MaxMessageBytes)
 }
 
 func errCRC(b protocol.Batch) error {
-	return clientErrorf(kerr.CorruptMessage, "CRC is %#x, computed %#x", b.CRC(), b.ComputeCRC())
+	return protocol.Errorf(kerr.CorruptMessage, "CRC is %#x, computed %#x", b.CRC(), b.ComputeCRC())
 }
 
 // checkRecords checks the inside of a client's batch as far as the configuration wants it, and applies
 // message.timestamp.type and compression.type.
-func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *AppendOptions, in *inflater) ([]byte, error) {
+func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *checkOptions, in *inflater) ([]byte, error) {
 	codec, nowMs := b.Codec(), opts.Now.UnixMilli()
 	if codec > protocol.Zstd {
-		return nil, clientErrorf(kerr.UnsupportedCompressionType, "unknown compression type %d", int8(codec))
+		return nil, protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression type %d", int8(codec))
 	}
 	target := targetCodec(cfg, codec)
 	w := recordWalk{tp: tp, cfg: cfg, nowMs: nowMs}
@@ -168,7 +186,7 @@ func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *Ap
 		return w.inspected(b, target, opts, in)
 	}
 	if codec != protocol.None && !mustOpen(b, cfg, target, nowMs) {
-		opts.unopened = true
+		opts.found.unopened = true
 		return finish(b, cfg, opts, b.MaxTimestamp()), nil
 	}
 	if target != codec {
@@ -190,7 +208,7 @@ func checkRecords(b protocol.Batch, tp *TopicPartition, cfg *LogConfig, opts *Ap
 // mustOpen says whether a compressed batch has to be looked into. A maximum timestamp that cannot be is not refused before
 // the records were asked: it is the header that may be wrong.
 func mustOpen(b protocol.Batch, cfg *LogConfig, target protocol.Codec, nowMs int64) bool {
-	if cfg.Validation == Strict || cfg.Compact || target != b.Codec() || cfg.bounds(b) {
+	if cfg.Validation == Strict || cfg.Compact || target != b.Codec() || boundsRecords(cfg, b) {
 		return true
 	}
 	if cfg.LogAppendTime {
@@ -199,8 +217,8 @@ func mustOpen(b protocol.Batch, cfg *LogConfig, target protocol.Codec, nowMs int
 	return b.MaxTimestamp() < 0 || cfg.TimestampBeforeMaxMs < 1<<62 || tooLate(b.MaxTimestamp(), cfg, nowMs) || tooLate(b.BaseTimestamp(), cfg, nowMs)
 }
 
-// bounds says whether max.decompressed.message.bytes could keep a batch out.
-func (c *LogConfig) bounds(b protocol.Batch) bool {
+// boundsRecords says whether max.decompressed.message.bytes could keep a batch out.
+func boundsRecords(c *LogConfig, b protocol.Batch) bool {
 	return b.Codec() != protocol.None && c.MaxDecompressedBytes > 0 && c.MaxDecompressedBytes < unboundedRecord
 }
 
@@ -209,8 +227,8 @@ const unboundedRecord = math.MaxInt32 - 8
 
 // finish corrects the greatest timestamp. The time of the append is stamped when it happens: the batch may yet go to another
 // leader, which takes no such time from outside.
-func finish(b protocol.Batch, cfg *LogConfig, opts *AppendOptions, maxTs int64) []byte {
-	if opts.stampTime = cfg.LogAppendTime; !opts.stampTime {
+func finish(b protocol.Batch, cfg *LogConfig, opts *checkOptions, maxTs int64) []byte {
+	if opts.found.stampTime = cfg.LogAppendTime; !opts.found.stampTime {
 		b.SetMaxTimestamp(maxTs)
 	}
 	return b
@@ -245,13 +263,13 @@ func (w *recordWalk) run(b protocol.Batch, r *protocol.RecordStream) error {
 	baseTs := b.BaseTimestamp()
 	appendTime := w.cfg.LogAppendTime && b.LogAppendTime()
 	longest := int32(math.MaxInt32)
-	if w.cfg.bounds(b) {
+	if boundsRecords(w.cfg, b) {
 		longest = w.cfg.MaxDecompressedBytes
 	}
 	index := int32(0)
 	for rec, ok := r.Next(); ok; rec, ok = r.Next() {
 		if rec.Length > longest {
-			return clientErrorf(kerr.InvalidRecord, "record %d of a compressed batch has %d bytes, max.decompressed.message.bytes is %d", index, rec.Length, longest)
+			return protocol.Errorf(kerr.InvalidRecord, "record %d of a compressed batch has %d bytes, max.decompressed.message.bytes is %d", index, rec.Length, longest)
 		}
 		ts := baseTs + rec.TimestampDelta
 		w.maxTimestamp = max(w.maxTimestamp, ts)
@@ -326,18 +344,6 @@ func targetCodec(cfg *LogConfig, codec protocol.Codec) protocol.Codec {
 	return codec
 }
 
-func level(cfg *LogConfig, codec protocol.Codec) int {
-	switch codec {
-	case protocol.Gzip:
-		return cfg.GzipLevel
-	case protocol.LZ4:
-		return cfg.LZ4Level
-	case protocol.Zstd:
-		return cfg.ZstdLevel
-	}
-	return 0
-}
-
 // rebuilt is the batch with another codec, or with the offset deltas that its records should have had. Such a one is
 // unpacked as a whole.
 func (w *recordWalk) rebuilt(b protocol.Batch, target protocol.Codec, in *inflater) ([]byte, error) {
@@ -378,7 +384,7 @@ func rebuild(b protocol.Batch, payload *payload, cfg *LogConfig, target protocol
 		return nil, errTooLarge(protocol.BatchHeaderLen+len(plain), cfg) // before it is copied
 	}
 	p := protocol.BatchParams{
-		BaseTimestamp: b.BaseTimestamp(), Codec: target, Level: level(cfg, target), Transactional: b.IsTransactional(),
+		BaseTimestamp: b.BaseTimestamp(), Codec: target, Level: cfg.level(target), Transactional: b.IsTransactional(),
 		LogAppendTime: cfg.LogAppendTime, LogAppendTimeMs: nowMs, LastOffsetDelta: delta - 1,
 	}
 	if b.ProducerID() >= 0 {

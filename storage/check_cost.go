@@ -3,12 +3,15 @@ package storage
 import "github.com/gregor-broker/gregor/protocol"
 
 // CheckCost estimates how long Check takes, as the number of uncompressed bytes that take as long.
-func (l *Log) CheckCost(records []byte) int {
+func (l *Log) CheckCost(records []byte) int { return checkCost(records, l.cfg.Load()) }
+
+// checkCost estimates how long checkProduced takes, as the number of uncompressed bytes that take as long.
+func checkCost(records []byte, cfg *LogConfig) int {
 	batch, _, err := protocol.NextBatch(records)
 	if err != nil {
 		return 0
 	}
-	return len(batch) * costPerByte(batch.Codec(), targetCodec(l.cfg.Load(), batch.Codec()))
+	return len(batch) * costPerByte(batch.Codec(), targetCodec(cfg, batch.Codec()))
 }
 
 // costPerByte is for a batch that arrives with one codec and is stored with another, or with the same.

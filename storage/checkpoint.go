@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"slices"
 	"sort"
@@ -26,9 +27,18 @@ const (
 	lockFile           = ".lock"
 	epochFile          = "leader-epoch-checkpoint"
 	partitionMetaFile  = "partition.metadata"
-
-	smallFileLimit = 64 << 20
 )
+
+// Names of the small files that only gregor keeps in the directory of a log.
+const (
+	compactionFile   = "gregor.compaction"
+	savedOffsetsFile = "gregor.offsets"
+	movedToFile      = "moved-to"
+	movedFromFile    = "moved-from"
+)
+
+// smallFileLimit is the limit of readFile for all files but producer snapshots and indexes.
+const smallFileLimit = 64 << 20
 
 // formatOffsets writes an offset checkpoint: version, number of entries, then "topic partition offset".
 func formatOffsets(offsets map[TopicPartition]int64) []byte {
@@ -231,3 +241,8 @@ func sortPartitions(tps []TopicPartition) {
 		return int(a.Partition) - int(b.Partition)
 	})
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checksum is the CRC-32C that binary files have.
+func checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }

@@ -22,8 +22,6 @@ type cleanJob struct {
 	// These describe the log when the job was made. state is nil if the log does not follow the rules of internal/compaction.
 	truncations, end int64
 	state            *agreed.State
-	// freeBytes is Log.cleanerFreeBytes before the cleaning.
-	freeBytes int64
 }
 
 // ratio is the dirty share of what can be cleaned.

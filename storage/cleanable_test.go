@@ -3,6 +3,7 @@ package storage
 import (
 	"math"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -99,9 +100,15 @@ func TestAFullFollowerCleansBeforeItHasReachedTheBasis(t *testing.T) {
 	must(t, r.l.ChangeCompaction(func(s agreed.State) agreed.State { s.Basis.Offset = r.end + 100; return s }))
 	r.putNewKeys(1, nil)
 	r.wantCleans("with room", 0)
-	r.l.dir.space.last.Store(&DirSpace{Full: true})
+	r.l.dir.space = newDirSpace(r.l.Dir(), spaceOptions{fs: &fullVolume{r.fs}, limits: &r.m.spaceLimits, running: &r.m.started, now: time.Now})
+	_ = watchFS(&fullVolume{r.fs}, []*dirSpace{r.l.dir.space}).MkdirAll(r.l.Dir()) // fails, which makes the directory full
 	if r.m.Clean(r.now); r.l.Compaction().Clean != r.end {
 		t.Errorf("%+v, the log ends at %d", r.l.Compaction(), r.end)
 	}
 	r.wantCleans("without new records", 0)
 }
+
+// fullVolume has no space for a directory.
+type fullVolume struct{ vfs.FS }
+
+func (*fullVolume) MkdirAll(string) error { return syscall.ENOSPC }

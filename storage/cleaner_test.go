@@ -266,7 +266,6 @@ func TestReplacingManySegmentsIsNoHang(t *testing.T) {
 		if cleaned := m.Clean(time.Now()); cleaned != 1 {
 			t.Errorf("the cleaner gave up on a disk that responds: %d logs were cleaned", cleaned)
 		}
-		m.cleaner.threads.Wait()
 		if steps := m.Progress("/data") - before; steps < int64(segments) {
 			t.Errorf("a truncation that waits for the clean of %d segments would see only %d steps of progress", segments, steps)
 		}

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"path"
 	"sync"
+	"time"
 )
 
 // flushesAtOnce is how many logs of one directory Close flushes side by side. Who flushes waits for the disk and not for a
 // processor, and a file system makes durable at once what waits for it together: with two at a time a disk that takes
 // 20 ms for an fsync takes a minute for a few hundred logs.
 const flushesAtOnce = 32
+
+// longestJournalErasure is for all directories at a shutdown, which must not run into the time limit of a service manager.
+const longestJournalErasure = 2 * time.Second
 
 // Close ends the background loop, flushes every log, and writes checkpoints and the clean-shutdown marker. When ctx ends
 // first, what is left is not flushed and the marker is not written: the next start recovers. A log that is just being

@@ -47,13 +47,11 @@ type compactEnv struct {
 	throttle   func(ctx context.Context, n int) error
 	// progress says that the disk responds, during work on many segments that neither reads nor writes records.
 	progress func()
-	// segmentLimit is the size that no cleaned segment exceeds.
-	segmentLimit int64
 }
 
 // compactionResult is what was done.
 type compactionResult struct {
-	end                    int64 // everything below is clean
+	from, end              int64 // of the dirty part; everything below end is clean
 	recordsRead, kept      int64
 	bytesRead, bytesKept   int64
 	unreadable             int64 // batches
@@ -180,9 +178,9 @@ func (c *compaction) step(n int) error {
 func (l *Log) lastOfProducers() map[int64]lastOfProducer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make(map[int64]lastOfProducer, len(l.producers.byID))
-	for id, p := range l.producers.byID {
-		out[id] = lastOfProducer{dataOffset: p.lastOffset(), epoch: p.epoch, timestamp: p.timestamp()}
+	out := make(map[int64]lastOfProducer, l.producers.count())
+	for p := range l.producers.all {
+		out[p.ProducerID] = lastOfProducer{dataOffset: p.LastOffset, epoch: p.ProducerEpoch, timestamp: p.LastTimestamp}
 	}
 	return out
 }
@@ -206,9 +204,6 @@ func (c *compaction) mapKeys(segs []*segment, txns *txnFilter) (*offsetMap, erro
 	return keys, nil
 }
 
-// errMapFull ends the scan of a segment.
-var errMapFull = errors.New("storage: the offset map is full")
-
 func (c *compaction) mapSegment(keys *offsetMap, s *segment, txns *txnFilter) (full bool, err error) {
 	h, pos, err := c.openAt(s, c.job.from)
 	if err != nil {
@@ -216,10 +211,7 @@ func (c *compaction) mapSegment(keys *offsetMap, s *segment, txns *txnFilter) (f
 	}
 	defer h.release()
 	err = c.scan(h.file, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
-		if err := c.mapBatch(keys, b, txns); err != nil {
-			return corruptAt(err, h.file, pos)
-		}
-		return nil
+		return corruptAt(keys.addBatch(b, c.job.from, txns, c.l.inflater), h.file, pos)
 	})
 	if errors.Is(err, errMapFull) {
 		return true, nil
@@ -272,40 +264,6 @@ func corruptAt(err error, file vfs.File, pos int64) error {
 		return &CorruptError{File: file.Name(), Pos: pos, Reason: corrupt.Reason}
 	}
 	return err
-}
-
-// mapBatch puts the keys of a batch into the map, all or none as far as keys.last goes.
-func (c *compaction) mapBatch(keys *offsetMap, b protocol.Batch, txns *txnFilter) error {
-	if b.LastOffset() < c.job.from {
-		return nil
-	}
-	if !b.ValidCRC() {
-		return &CorruptError{Reason: "CRC does not match"}
-	}
-	if !b.IsControl() && !txns.data(b) {
-		if err := c.mapKeysOf(keys, b); err != nil {
-			return err
-		}
-	}
-	keys.last = max(keys.last, b.LastOffset())
-	return nil
-}
-
-func (c *compaction) mapKeysOf(keys *offsetMap, b protocol.Batch) error {
-	records, err := c.l.inflater.records(b)
-	if isUnreadable(err) {
-		return nil // it stays, and so does what came before of its keys
-	}
-	if err != nil {
-		return err
-	}
-	defer c.l.inflater.done(&records)
-	for rec := range keys.hashedRecords(b, records.plain) {
-		if rec.keyed && rec.offset >= c.job.from && !keys.put(rec.hash, rec.offset) {
-			return errMapFull
-		}
-	}
-	return nil
 }
 
 // groupSegments says which segments become one: neighbours whose size together is at most segment.bytes, whose indexes

@@ -82,8 +82,10 @@ func (r *compactRig) openOn(fs vfs.FS) error {
 	if dirs == nil {
 		dirs = []string{"/data"}
 	}
+	limits := tinyThresholds(uint64(r.cfg.SegmentBytes))
+	limits.cleanedSegmentBytes = cmpOr(r.segmentLimit, limits.cleanedSegmentBytes)
 	m, err := Open(Options{
-		thresholds: tinyThresholds(uint64(r.cfg.SegmentBytes)),
+		thresholds: limits,
 		FS:         fs, Dirs: dirs, Log: zerolog.Nop(), Now: func() time.Time { return r.now }, Defaults: r.cfg,
 		NodeID: 1, Cleaner: r.opts,
 	})
@@ -91,7 +93,6 @@ func (r *compactRig) openOn(fs vfs.FS) error {
 		return err
 	}
 	r.fs, r.m = fs, m
-	m.cleaner.segmentLimit = cmpOr(r.segmentLimit, m.cleaner.segmentLimit)
 	r.l, err = m.CreateLog(compactPartition, TopicID{1}, r.cfg)
 	return err
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -302,7 +303,7 @@ func TestOffsetMap(t *testing.T) {
 
 func TestThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := cleaner{pacer: newDiskPacer()}
+		c := cleaner{pacer: pace.New(pace.Options{Allowance: time.Second, ForgetIdle: true})}
 		c.pacer.SetRate(1000)
 		waitFor := func(n int) time.Duration {
 			began := time.Now()

@@ -231,7 +231,7 @@ func (f *batchFilter) appendRebuilt(dst []byte, b protocol.Batch, records *paylo
 	}
 	p.BaseTimestamp, p.DeleteHorizon = base, horizon
 	p.Codec = b.Codec()
-	p.Level = level(f.cfg, p.Codec)
+	p.Level = f.cfg.level(p.Codec)
 	return protocol.AppendEncoded(dst, p, plain, count, highest), nil
 }
 
@@ -328,4 +328,5 @@ func (t *txnFilter) takeEntries() []abortedTxn {
 	return e
 }
 
+// errMapTooSmall says that a clean cannot make progress.
 var errMapTooSmall = errors.New("log.cleaner.dedupe.buffer.size is too small for the keys of one batch")

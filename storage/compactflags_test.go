@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -19,14 +20,14 @@ func wantKafkaRecovers(t *testing.T, l *Log) {
 		}
 		for offset := first.base; offset < l.LogEndOffset(); {
 			b := readOneBatch(t, l, offset)
-			if p := ps.byID[b.ProducerID()]; p != nil && p.txnFirst() >= 0 && !b.IsTransactional() || !b.ValidCRC() {
+			if ps.describe(b.ProducerID()).TxnStartOffset >= 0 && !b.IsTransactional() || !b.ValidCRC() {
 				t.Errorf("from the snapshot at %d, the batch at %d is damaged, or lacks the flag of its open transaction", first.base, b.BaseOffset())
 			}
 			ps.apply(b)
 			offset = b.LastOffset() + 1
 		}
-		if len(ps.open) > 0 {
-			t.Errorf("from the snapshot at %d, transactions stay open: %v", first.base, ps.open)
+		if ps.firstOpen() >= 0 {
+			t.Errorf("from the snapshot at %d, transactions stay open: %v", first.base, slices.Collect(ps.inTransaction))
 		}
 	}
 }

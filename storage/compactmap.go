@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"iter"
 	"math/bits"
 
@@ -131,3 +132,40 @@ func (m *offsetMap) prefetch(records []hashedRecord) {
 
 // utilization is how much of the room for keys is used, from 0 to 1.
 func (m *offsetMap) utilization() float64 { return float64(m.used) / float64(m.most) }
+
+// errMapFull says that the map has no room for another key.
+var errMapFull = errors.New("storage: the offset map is full")
+
+// addBatch puts the keys of a batch from an offset on into the map, all or none as far as last goes.
+func (m *offsetMap) addBatch(b protocol.Batch, from int64, txns *txnFilter, in *inflater) error {
+	if b.LastOffset() < from {
+		return nil
+	}
+	if !b.ValidCRC() {
+		return &CorruptError{Reason: "CRC does not match"}
+	}
+	if !b.IsControl() && !txns.data(b) {
+		if err := m.addKeys(b, from, in); err != nil {
+			return err
+		}
+	}
+	m.last = max(m.last, b.LastOffset())
+	return nil
+}
+
+func (m *offsetMap) addKeys(b protocol.Batch, from int64, in *inflater) error {
+	records, err := in.records(b)
+	if isUnreadable(err) {
+		return nil // it stays, and so does what came before of its keys
+	}
+	if err != nil {
+		return err
+	}
+	defer in.done(&records)
+	for rec := range m.hashedRecords(b, records.plain) {
+		if rec.keyed && rec.offset >= from && !m.put(rec.hash, rec.offset) {
+			return errMapFull
+		}
+	}
+	return nil
+}

@@ -8,10 +8,6 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-func compactionWithoutFiles() *compaction {
-	return &compaction{l: &Log{env: env{inflater: newInflater(0)}}}
-}
-
 // keyedBatches has count records in batches of size, from offset 0 on.
 func keyedBatches(count, size int, key func(offset int) uint64) (batches []protocol.Batch) {
 	records := make([]protocol.Record, size)
@@ -27,13 +23,13 @@ func keyedBatches(count, size int, key func(offset int) uint64) (batches []proto
 // TestKeysAcrossTheReadAhead: batches end before, at and after the number of records that are hashed ahead.
 func TestKeysAcrossTheReadAhead(t *testing.T) {
 	const keys = 7
-	c := compactionWithoutFiles()
+	in := newInflater(0)
 	for _, size := range []int{1, 31, 32, 33, 64, 100} {
 		count := 10 * size
 		batches := keyedBatches(count, size, func(offset int) uint64 { return uint64(offset % keys) })
 		f := &batchFilter{keys: newOffsetMap(1<<20, 0.9, int64(count))}
 		for _, b := range batches {
-			if err := c.mapBatch(f.keys, b, nil); err != nil {
+			if err := f.keys.addBatch(b, 0, nil, in); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -52,11 +48,11 @@ func TestKeysAcrossTheReadAhead(t *testing.T) {
 func BenchmarkKeyMap(b *testing.B) {
 	const count = 5_000_000
 	batches := keyedBatches(count, 100, func(offset int) uint64 { return uint64(offset) })
-	c := compactionWithoutFiles()
+	in := newInflater(0)
 	for b.Loop() {
 		f := &batchFilter{keys: newOffsetMap(128<<20, 0.9, count)}
 		for _, batch := range batches {
-			if err := c.mapBatch(f.keys, batch, nil); err != nil {
+			if err := f.keys.addBatch(batch, 0, nil, in); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -165,7 +165,7 @@ func TestMarkerThatStaysForItsProducerStaysWhole(t *testing.T) {
 		r.putNewKeys(20, []byte("v"))
 		r.m.Clean(r.now)
 	}
-	if b := batchesOf(t, r.l)[1]; !b.IsControl() || b.Count() != 1 || !r.l.removalLimits(&r.cfg, true, r.now.UnixMilli()).allow(b) {
+	if b := batchesOf(t, r.l)[1]; !b.IsControl() || b.Count() != 1 || b.LastOffset() >= r.l.removalLimits(&r.cfg, true, r.now.UnixMilli()).removeBelow {
 		t.Errorf("the batch at %d has %d records, want the expired marker; the notes are %+v", b.BaseOffset(), b.Count(), r.l.notes.Load())
 	}
 }

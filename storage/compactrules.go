@@ -23,7 +23,7 @@ type removalLimits struct {
 }
 
 func (l *Log) removalLimits(cfg *LogConfig, followsRules bool, nowMs int64) removalLimits {
-	limits := removalLimits{math.MaxInt64, followsRules, nowMs}
+	limits := removalLimits{removeBelow: math.MaxInt64, followsRules: followsRules, nowMs: nowMs}
 	if offset := l.keepRemovalsFrom.Load(); offset != nil {
 		limits.removeBelow = (*offset)()
 	}
@@ -67,7 +67,7 @@ func (l *Log) releaseRemovals(now time.Time) error {
 		return nil
 	}
 	nowMs := max(now.UnixMilli(), l.now().UnixMilli()) // now may be from before the last replica had compacted
-	return l.storeCompaction(next, notes.withRelease(release{next.Removal, nowMs}, l.cfg.Load().DeleteRetentionMs))
+	return l.storeCompaction(next, notes.withRelease(release{Offset: next.Removal, TimeMs: nowMs}, l.cfg.Load().DeleteRetentionMs))
 }
 
 // beginRules stores the state that covers this clean, before any segment is replaced.

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"path"
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
@@ -11,8 +12,6 @@ import (
 // This file stores a log's state under the rules of internal/compaction, with its cleanerNotes. The file is first written when the state
 // has more than a foreign offset, or when a search has lowered that offset. Nothing is known about the gaps of a log that is loaded
 // without the file.
-
-const compactionFile = "gregor.compaction"
 
 // compactionRecord is the contents of compactionFile.
 type compactionRecord struct {
@@ -153,7 +152,7 @@ func (l *Log) readCompaction() error {
 		s, notes, err = parseCompaction(name, data)
 	}
 	switch {
-	case errors.Is(err, errNotExist):
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.As(err, new(*CorruptError)):
 		l.log.Warn().Err(err).Stringer("log", l.tp).Msg("removing a damaged compaction state; the cleaner rebuilds the state")

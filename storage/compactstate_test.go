@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"math/rand/v2"
 	"path"
@@ -274,7 +275,7 @@ func TestDamagedCompactionStateCountsAsMissing(t *testing.T) {
 		mem := disk.KillClone()
 		put(t, mem, name, []byte(contents))
 		r.start(mem)
-		if _, err := mem.Stat(name); !errors.Is(err, errNotExist) || *r.l.Compaction() != (agreed.State{Foreign: r.end}) {
+		if _, err := mem.Stat(name); !errors.Is(err, fs.ErrNotExist) || *r.l.Compaction() != (agreed.State{Foreign: r.end}) {
 			t.Errorf("%s: the state is %+v, and the file: %v", damage, r.l.Compaction(), err)
 		}
 		must(t, r.check())

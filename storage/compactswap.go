@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -47,7 +48,7 @@ func (w *replacement) add(f *batchFilter, b protocol.Batch) error {
 		return err
 	}
 	kept := protocol.Batch(buf[n:])
-	if size := w.last().size.Load(); size > 0 && size+int64(len(kept)) > w.c.env.segmentLimit {
+	if size := w.last().size.Load(); size > 0 && size+int64(len(kept)) > w.c.l.thresholds.cleanedSegmentBytes {
 		if err := w.writeOut(); err != nil {
 			return err
 		}
@@ -124,7 +125,7 @@ func (w *replacement) discard() {
 		if l.dir.err() != nil {
 			continue
 		}
-		if err := l.fs.Remove(s.name(logSuffix) + cleanedSuffix); err != nil && !errors.Is(err, errNotExist) {
+		if err := l.fs.Remove(s.name(logSuffix) + cleanedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			_ = l.dir.fail(err) // the caller reports why it gave up
 		}
 	}
@@ -251,7 +252,7 @@ func (c *compaction) removeReplaced(old []*segment) error {
 			suffixes = append(suffixes, snapshotSuffix)
 		}
 		for _, suffix := range suffixes {
-			if err := l.fs.Remove(o.name(suffix)); err != nil && !errors.Is(err, errNotExist) {
+			if err := l.fs.Remove(o.name(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}

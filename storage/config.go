@@ -1,6 +1,10 @@
 package storage
 
-import "math"
+import (
+	"math"
+
+	"github.com/gregor-broker/gregor/protocol"
+)
 
 // Validation chooses how far a produced batch is looked into.
 type Validation int8
@@ -88,4 +92,17 @@ func (c *LogConfig) maxSegmentMs() int64 {
 		return min(c.MaxCompactionLagMs, c.SegmentMs)
 	}
 	return c.SegmentMs
+}
+
+// level is the compression level for a codec.
+func (c *LogConfig) level(codec protocol.Codec) int {
+	switch codec {
+	case protocol.Gzip:
+		return c.GzipLevel
+	case protocol.LZ4:
+		return c.LZ4Level
+	case protocol.Zstd:
+		return c.ZstdLevel
+	}
+	return 0
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"math"
 	"path"
 	"sync/atomic"
@@ -281,7 +280,7 @@ func (l *Log) ProducersAtStart(start int64) ([]byte, error) {
 		return nil, err
 	}
 	if now := l.start.Load(); now != start {
-		return nil, clientErrorf(kerr.OffsetOutOfRange, "the log starts at %d, not at %d", now, start)
+		return nil, protocol.Errorf(kerr.OffsetOutOfRange, "the log starts at %d, not at %d", now, start)
 	}
 	ps := newProducers()
 	if err := l.replay(ps, start, nil); err != nil {
@@ -312,15 +311,13 @@ func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
 	for _, b := range batches {
 		ps.apply(b)
 	}
-	for _, p := range ps.byID {
-		p.setTxnFirst(-1) // only stable records are copied, so the transaction has ended, and no marker will come
-	}
+	ps.closeAll() // only stable records are copied, so the transactions have ended, and no marker will come
 	if err := l.setProducers(ps.snapshot()); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers.byID = ps.byID // with all batches that a producer may have in flight
+	l.producers.adopt(ps) // with all batches that a producer may have in flight
 	l.publishProducers()
 	return nil
 }
@@ -348,10 +345,7 @@ func (l *Log) setProducers(snapshot []byte) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The guards stay valid, because this log has had no marker since it gave them out. Their writes may be waiting for the coordinator.
-	unverified := maps.Clone(l.producers.unverified)
-	err := l.producers.restore(name, snapshot)
-	l.producers.unverified = unverified
+	err := l.producers.restoreKeepingGuards(name, snapshot)
 	l.publishTxns()
 	return err
 }

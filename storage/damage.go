@@ -25,6 +25,13 @@ type damageJudge struct {
 	chained bool
 }
 
+// newDamageJudge returns a judge for the segment with a base offset. free ends its use.
+func newDamageJudge(file vfs.File, size, base, nextBase int64, durable bool) *damageJudge {
+	return &damageJudge{file: file, headers: newHeaderReader(file, size), base: base, size: size, nextBase: nextBase, durable: durable}
+}
+
+func (d *damageJudge) free() { d.headers.free() }
+
 // judge says why the log must end before the batch at pos, or "". end is the offset after the batch before. A batch is rotten if its CRC has
 // become wrong after it was durable. It stays, as it would without a recovery, unless the segment is cut further on: the segment would then be
 // the active one, and the next crash would cut it at this batch.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,7 +33,9 @@ type logDir struct {
 	lock   io.Closer
 	onFail func(dir string, err error)
 
-	space   *dirSpace
+	space *dirSpace
+	// usage is the last response of the disk to Manager.Dirs.
+	usage   atomic.Pointer[volumeUsage]
 	failure atomic.Pointer[storageError]
 
 	// clean says whether the marker was there at start; epoch is the broker epoch in it, beside the ids of the directories
@@ -48,8 +51,8 @@ type logDir struct {
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 
-	stamp      dirStamp
-	startNotes startNotes
+	stamp      *dirStamp
+	startNotes *startNotes
 	journal    *journal
 	syncer     *syncer
 	// writingBack has a token while a piece of a segment is written back (writeback.go).
@@ -104,26 +107,38 @@ func (d *logDir) fail(err error) error {
 // the directory.
 func (d *logDir) failOpen(err error) error {
 	if lacksSpace(err) {
-		return fmt.Errorf("%w (%w)", &d.space.full, err)
+		return fmt.Errorf("%w (%w)", d.space.fullError(), err)
 	}
 	if vfs.TooManyOpen(err) {
 		// The cause stays, so that a caller such as the cleaner does not take the error for one of the disk.
-		return fmt.Errorf("%w (%w)", clientErrorf(kerr.KafkaStorageError, "no file descriptor is free"), err)
+		return fmt.Errorf("%w (%w)", protocol.Errorf(kerr.KafkaStorageError, "no file descriptor is free"), err)
 	}
 	return d.fail(err)
+}
+
+func (m *Manager) newDir(name string, room *dirSpace) *logDir {
+	d := &logDir{
+		fs: m.opts.FS, path: name, space: room, onFail: m.opts.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
+		watch: diskwatch.New(), writingBack: make(chan struct{}, 1),
+	}
+	d.stamp, d.startNotes = newStampFile(d.opened()), newStartNotes(d.opened(), m.files)
+	d.journal = newJournal(journalOptions{
+		dir: d.opened(), files: m.files, space: room, stopped: &m.background.stopped,
+		fileBytes: m.opts.thresholds.journalFileBytes, longestTail: m.opts.thresholds.journaledTail,
+		checkpoint: func() error { return m.checkpoint(d, recoveryPointFile) },
+	})
+	d.syncer = newSyncer(d)
+	return d
 }
 
 // openDir locks a directory and reads its meta.properties; dir_ids.go writes it. The clean-shutdown marker is read and
 // removed, and the removal made durable, before anything is written: a marker that came back after a crash would have damage
 // trusted.
-func openDir(o *Options, dir string, space *dirSpace) (*logDir, error) {
-	d := &logDir{
-		fs: o.FS, path: dir, space: space, onFail: o.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
-		lock: o.Locks[dir], watch: diskwatch.New(),
-	}
-	d.startNotes.dir, d.startNotes.used = d, map[noteKey]usedSlot{}
-	delete(o.Locks, dir)
-	if err := d.open(o); err != nil {
+func (m *Manager) openDir(name string, room *dirSpace) (*logDir, error) {
+	d := m.newDir(name, room)
+	d.lock = m.opts.Locks[name]
+	delete(m.opts.Locks, name)
+	if err := d.open(&m.opts); err != nil {
 		if d.lock != nil {
 			d.lock.Close()
 		}
@@ -141,11 +156,11 @@ func (d *logDir) open(o *Options) (err error) {
 			return err
 		}
 	}
-	d.space.file.find()
+	d.space.findReserve()
 	if err := d.identify(o); err != nil {
 		return err
 	}
-	if err := d.readStamp(); err != nil {
+	if err := d.stamp.read(); err != nil {
 		return err
 	}
 	return d.takeMarker()
@@ -163,7 +178,7 @@ func makeLogDir(fsys vfs.FS, dir string) error {
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, errNotExist) {
+		if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		made = append(made, d)
@@ -194,7 +209,7 @@ func (d *logDir) identify(o *Options) error {
 	p, _, err := readProperties(d.fs, d.path)
 	var corrupt *CorruptError
 	switch {
-	case errors.Is(err, errNotExist):
+	case errors.Is(err, fs.ErrNotExist):
 		d.props.version = -1 // to be written
 	case errors.As(err, &corrupt) && slices.Contains(o.Mend, d.path):
 		d.props.version = -1
@@ -226,7 +241,7 @@ func newDirectoryID() (id TopicID, err error) {
 func (d *logDir) takeMarker() error {
 	name := path.Join(d.path, cleanShutdownFile)
 	data, err := readFile(d.fs, name, smallFileLimit)
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
@@ -252,7 +267,7 @@ func (d *logDir) writeCheckpoint(file string, gather func() map[TopicPartition]i
 }
 
 func (d *logDir) writeCheckpointLocked(file string, offsets map[TopicPartition]int64) error {
-	if old, ok := d.written[file]; ok && sameOffsets(old, offsets) {
+	if old, ok := d.written[file]; ok && maps.Equal(old, offsets) {
 		return nil
 	}
 	if file == logStartFile {
@@ -272,18 +287,6 @@ func (d *logDir) hasCheckpointed(file string, tp TopicPartition, off int64) bool
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
 	return d.written[file][tp] >= off
-}
-
-func sameOffsets(a, b map[TopicPartition]int64) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for tp, off := range a {
-		if got, ok := b[tp]; !ok || got != off {
-			return false
-		}
-	}
-	return true
 }
 
 // lower makes sure that neither a checkpoint nor the journal says more of a log than off, now and durably. After an error the log is unchanged.
@@ -321,12 +324,13 @@ func (d *logDir) lower(l *Log, off int64) error {
 // forget makes sure that a new log inherits no offset and no record from an old one of its name. One write leaves out all logs that
 // were deleted, so the other partitions of a topic that is created again need none.
 func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
-	if err := d.syncer.truncate(noteKey{id, tp.Partition}, 0); err != nil {
+	key := noteKey{topic: id, partition: tp.Partition}
+	if err := d.syncer.truncate(key, 0); err != nil {
 		return err
 	}
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	if err := d.startNotes.lower(noteKey{id, tp.Partition}, 0); err != nil {
+	if err := d.startNotes.lower(key, 0); err != nil {
 		return err
 	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
@@ -365,4 +369,32 @@ func parseLogDir(name string) (TopicPartition, bool) {
 		return TopicPartition{}, false
 	}
 	return TopicPartition{Topic: name[:i], Partition: int32(n)}, true
+}
+
+// openedDir is a log directory, as the files see it that stay open in it.
+type openedDir struct {
+	path string
+	// fs waits for a free descriptor, and is for what must not be left half done.
+	fs vfs.FS
+	// err is not nil once the directory is offline.
+	err func() error
+	// fail takes the directory offline unless an error is a lack of space or of descriptors, and returns the error that clients get.
+	fail func(error) error
+}
+
+func (d *logDir) opened() openedDir {
+	return openedDir{path: d.path, fs: d.fs, err: d.err, fail: d.failOpen}
+}
+
+// errClosed rejects work that comes after a shutdown has begun.
+var errClosed = protocol.Errorf(kerr.KafkaStorageError, "storage is closed")
+
+type volumeUsage struct {
+	total, usable int64
+	err           error
+}
+
+func (d *logDir) askUsage() (u volumeUsage) {
+	u.total, u.usable, u.err = d.fs.Usage(d.path)
+	return u
 }

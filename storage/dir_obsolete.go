@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -65,7 +66,7 @@ func (m *Manager) ObsoleteLogs() (all []Obsolete) {
 // DeleteObsolete deletes an obsolete log, unless an operator has removed it or its mark.
 func (m *Manager) DeleteObsolete(o Obsolete) (deleted bool, err error) {
 	s := o.stray
-	if err := s.dir.fs.Remove(s.obsoleteFile()); err != nil && !errors.Is(err, errNotExist) {
+	if err := s.dir.fs.Remove(s.obsoleteFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	} else if err == nil {
 		from := path.Join(s.dir.path, s.name)
@@ -89,7 +90,7 @@ func (m *Manager) DeleteObsolete(o Obsolete) (deleted bool, err error) {
 
 func (s strayLog) exists() bool {
 	_, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name))
-	return !errors.Is(err, errNotExist)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // IsObsolete says whether the newest whole stray of a partition is an obsolete log.
@@ -108,7 +109,7 @@ func (m *Manager) IsObsolete(tp TopicPartition, id TopicID) (obsolete bool) {
 // KeepObsoleteLogs turns all obsolete logs into ordinary strays, which only an operator deletes.
 func (m *Manager) KeepObsoleteLogs() error {
 	for _, o := range m.ObsoleteLogs() {
-		if err := removeDurably(o.stray.dir.fs, o.stray.obsoleteFile()); err != nil && !errors.Is(err, errNotExist) {
+		if err := removeDurably(o.stray.dir.fs, o.stray.obsoleteFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		m.mu.Lock()

@@ -2,11 +2,13 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -25,9 +27,9 @@ const (
 func (d *logDir) occupantOf(fsys vfs.FS, name string) (occupant, error) {
 	in, err := fsys.Stat(name)
 	if errors.Is(err, vfs.ErrBrokenLink) {
-		return noOccupant, clientErrorf(kerr.KafkaStorageError, "%s is a link that leads nowhere: mount its disk, or remove the link", name)
+		return noOccupant, protocol.Errorf(kerr.KafkaStorageError, "%s is a link that leads nowhere: mount its disk, or remove the link", name)
 	}
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return noOccupant, nil
 	}
 	var files []vfs.Info
@@ -44,7 +46,7 @@ func (d *logDir) occupantOf(fsys vfs.FS, name string) (occupant, error) {
 	case areLogs(files):
 		return emptyLog, nil
 	}
-	return noOccupant, clientErrorf(kerr.KafkaStorageError, "%s holds files that are no log's: they have to go elsewhere first", name)
+	return noOccupant, protocol.Errorf(kerr.KafkaStorageError, "%s holds files that are no log's: they have to go elsewhere first", name)
 }
 
 func holdsRecords(f vfs.Info) bool {
@@ -60,10 +62,10 @@ func (d *logDir) vacate(name string) error {
 		return err
 	}
 	if found != emptyDirectory {
-		return clientErrorf(kerr.KafkaStorageError, "%s holds a log, or is a link to one: it has to go elsewhere first", name)
+		return protocol.Errorf(kerr.KafkaStorageError, "%s holds a log, or is a link to one: it has to go elsewhere first", name)
 	}
 	if err := d.fs.Remove(name); err != nil {
-		return clientErrorf(kerr.KafkaStorageError, "%v", err) // a mount point, for example
+		return protocol.Errorf(kerr.KafkaStorageError, "%v", err) // a mount point, for example
 	}
 	return nil
 }

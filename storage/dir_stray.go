@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -137,7 +138,7 @@ func (m *Manager) RecallStrays(wanted func(TopicPartition, TopicID) bool) error 
 			m.opts.Log.Warn().Str("dir", path.Join(s.dir.path, s.name)).Msg("a stray log stays set aside: it is obsolete, its topic is unknown, or another log or topic has its name")
 			continue
 		}
-		if _, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name)); errors.Is(err, errNotExist) {
+		if _, err := s.dir.fs.Stat(path.Join(s.dir.path, s.name)); errors.Is(err, fs.ErrNotExist) {
 			continue // an operator needed the space
 		}
 		if err := m.recall(s); err != nil {

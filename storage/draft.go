@@ -172,7 +172,7 @@ func (m *Manager) takeOffer(dir *logDir, tp TopicPartition, id TopicID, cfg LogC
 	}
 	d := offered.(*Draft)
 	if d.log.dir != dir {
-		return nil, clientErrorf(kerr.KafkaStorageError, "the records of %s were restored in %s", tp, d.log.Dir())
+		return nil, protocol.Errorf(kerr.KafkaStorageError, "the records of %s were restored in %s", tp, d.log.Dir())
 	}
 	l, err := d.install(cfg)
 	if err != nil {

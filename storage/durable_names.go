@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"time"
@@ -50,7 +51,7 @@ func (l *Log) syncNewLogInBackground() {
 		err = l.syncOwnName()
 	}
 	if err != nil {
-		if !errors.Is(err, errNotExist) { // the log has been deleted
+		if !errors.Is(err, fs.ErrNotExist) { // the log has been deleted
 			_ = l.dir.failOpen(err)
 		}
 		return
@@ -70,6 +71,9 @@ func (l *Log) syncNewLogInBackground() {
 	}
 }
 
+// newLogSyncsAtOnce lets the fsyncs share the commits of the file system. A round of the journal queues behind at most that many writes.
+const newLogSyncsAtOnce = 8
+
 // syncNewLogs is the periodic task that calls syncNewLogInBackground for the logs that this process has made. It waits until no log
 // was made for one period, because its syncs would slow the creation of the others. It does nothing on Windows, where its open files would
 // keep a log from being deleted.
@@ -82,7 +86,7 @@ func (m *Manager) syncNewLogs(d *logDir, _ time.Time) {
 		return l.dir != d || l.ID() == (TopicID{}) || l.madeAs <= d.logsPrepared || l.cfg.Load().WriteCaching || l.unsyncedTail().canBeJournaled()
 	})
 	d.logsPrepared = made
-	_ = parallel(releaseSyncsAtOnce, logs, func(l *Log) error {
+	_ = parallel(newLogSyncsAtOnce, logs, func(l *Log) error {
 		if l.stopped.Load() {
 			return errClosed
 		}

@@ -22,19 +22,6 @@ func (e *CorruptError) Error() string {
 // errGone says that a segment was deleted or replaced between finding it and opening it: look again.
 var errGone = errors.New("storage: segment is gone")
 
-// clientError is a Kafka error with an explanation for the client and the log.
-type clientError struct {
-	code *kerr.Error
-	msg  string
-}
-
-func (e *clientError) Error() string { return e.code.Message + ": " + e.msg }
-func (e *clientError) Unwrap() error { return e.code }
-
-func clientErrorf(code *kerr.Error, format string, args ...any) error {
-	return &clientError{code: code, msg: fmt.Sprintf(format, args...)}
-}
-
 // storageError is what a client gets for an error of the disk.
 type storageError struct {
 	dir   string

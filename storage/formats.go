@@ -25,8 +25,7 @@ func CheckFormats(files vfs.FS, dirs ...string) error {
 		if _, _, err := readProperties(files, dir); isLaterFormat(err) {
 			return err
 		}
-		journal, _ := findJournalFiles(files, dir)
-		if err := checkJournalFormat(journal); err != nil {
+		if err := checkFormatIn(files, dir); err != nil {
 			return err
 		}
 	}

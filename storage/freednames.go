@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // The rename of takeOut must be durable before another log directory gets a log of the same name. A power cut would otherwise bring the
@@ -80,7 +81,7 @@ func (m *Manager) awaitFreedName(d *logDir, tp TopicPartition) error {
 	}
 	m.mu.Unlock()
 	if !f.dir.watch.Await(diskwatch.RenameSync, f.synced) {
-		return fmt.Errorf("%w (%w)", clientErrorf(kerr.KafkaStorageError, "a log %s is still being deleted in %s", tp, f.dir.path), os.ErrDeadlineExceeded)
+		return fmt.Errorf("%w (%w)", protocol.Errorf(kerr.KafkaStorageError, "a log %s is still being deleted in %s", tp, f.dir.path), os.ErrDeadlineExceeded)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -43,11 +44,10 @@ func FuzzCheckpoints(f *testing.F) {
 	f.Add([]byte("0\n2\n1 5\n2 7\n"))
 	f.Add([]byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAA\n"))
 	f.Add([]byte(`{"version":0,"brokerEpoch":7}`))
-	f.Add([]byte("\ufeff#by hand\r\nnode.id = 1\r\ncluster.id=c\r\ngregor.directories=AAAAAAAAQACAAAAAAAAAAQ, AAAAAAAAQACAAAAAAAAAAg\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if offsets, err := parseOffsets("x", data); err == nil {
 			again, err := parseOffsets("y", formatOffsets(offsets))
-			if err != nil || !sameOffsets(offsets, again) {
+			if err != nil || !maps.Equal(offsets, again) {
 				t.Fatalf("%v became %v, %v", offsets, again, err)
 			}
 		}
@@ -66,21 +66,6 @@ func FuzzCheckpoints(f *testing.F) {
 			again, ok := parseCleanShutdown(formatCleanShutdown(marker))
 			if !ok || again.BrokerEpoch != marker.BrokerEpoch || !slices.Equal(again.Directories, marker.Directories) {
 				t.Fatal(marker, again)
-			}
-		}
-		if p, err := parseIdentity("x", data); err == nil && p.NodeID >= 0 {
-			again, err := parseIdentity("y", p.format())
-			if p.version = 1; err != nil || !again.equal(&p) {
-				t.Fatalf("%+v became %+v, %v", p, again, err)
-			}
-		}
-		if entries, err := parseTxnIndex("x", data); err == nil {
-			var out []byte
-			for _, e := range entries {
-				out = appendAborted(out, e)
-			}
-			if !bytes.Equal(out, data) {
-				t.Fatalf("%x became %x", data, out)
 			}
 		}
 	})
@@ -251,4 +236,31 @@ func put(t *testing.T, fs vfs.FS, name string, data []byte) {
 	if err := writeFull(f, data, 0); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func FuzzProperties(f *testing.F) {
+	f.Add([]byte("\ufeff#by hand\r\nnode.id = 1\r\ncluster.id=c\r\ngregor.directories=AAAAAAAAQACAAAAAAAAAAQ, AAAAAAAAQACAAAAAAAAAAg\r\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if p, err := parseIdentity("x", data); err == nil && p.NodeID >= 0 {
+			again, err := parseIdentity("y", p.format())
+			if p.version = 1; err != nil || !again.equal(&p) {
+				t.Fatalf("%+v became %+v, %v", p, again, err)
+			}
+		}
+	})
+}
+
+func FuzzTxnIndex(f *testing.F) {
+	f.Add(appendAborted(nil, abortedTxn{7, 1, 5, 6}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if entries, err := parseTxnIndex("x", data); err == nil {
+			var out []byte
+			for _, e := range entries {
+				out = appendAborted(out, e)
+			}
+			if !bytes.Equal(out, data) {
+				t.Fatalf("%x became %x", data, out)
+			}
+		}
+	})
 }

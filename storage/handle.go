@@ -29,6 +29,9 @@ func newHandle(f vfs.File) *handle {
 	return h
 }
 
+// retain counts one more user, who must call release.
+func (h *handle) retain() { h.refs.Add(1) }
+
 // release lets go once. Closing reports no error worth having: what had to be durable was synced before.
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -64,7 +65,7 @@ func ReadForeign(files vfs.FS, dir string, running bool) (*Foreign, error) {
 	f := &Foreign{Dir: dir, Identity: Identity{NodeID: -1}, Version: -1, BrokerEpoch: -1, offsets: map[string]map[TopicPartition]int64{}}
 	if p, _, err := readProperties(files, dir); err == nil {
 		f.Identity, f.Version = p.Identity, p.version
-	} else if !errors.Is(err, errNotExist) {
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
@@ -92,7 +93,7 @@ func ReadForeign(files vfs.FS, dir string, running bool) (*Foreign, error) {
 			f.Left = append(f.Left, e.Name)
 		default:
 			l, err := readForeignLog(files, path.Join(dir, e.Name), tp, running)
-			if running && errors.Is(err, errNotExist) {
+			if running && errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
 			if err != nil {
@@ -118,7 +119,7 @@ func readForeignLog(files vfs.FS, dir string, tp TopicPartition, running bool) (
 	if err != nil {
 		return nil, err
 	}
-	var last *segment
+	var last *foreignSegment
 	for _, e := range entries {
 		base, suffix, segments := parseFileName(e.Name)
 		switch {
@@ -133,10 +134,9 @@ func readForeignLog(files vfs.FS, dir string, tp TopicPartition, running bool) (
 		if !segments || suffix != logSuffix {
 			continue
 		}
-		s := newSegment(&Log{env: env{files: files}, path: dir}, base)
-		s.size.Store(e.Size)
-		last = s
-		old, err := s.holdsOldFormat()
+		offsets := newOffsetIndex(&indexEnv{files: files}, path.Join(dir, fileName(base, offsetsSuffix)))
+		last = &foreignSegment{name: path.Join(dir, e.Name), base: base, size: e.Size, offsets: offsets}
+		old, err := last.holdsOldFormat(files)
 		if err != nil {
 			return nil, err
 		}
@@ -149,13 +149,13 @@ func readForeignLog(files vfs.FS, dir string, tp TopicPartition, running bool) (
 }
 
 // planLastSegment decides what to do with the last segment, to which Kafka would append.
-func (l *ForeignLog) planLastSegment(last *segment, running bool) error {
+func (l *ForeignLog) planLastSegment(last *foreignSegment, running bool) error {
 	i := slices.IndexFunc(l.Files, func(f ForeignFile) bool { return f.Name == fileName(last.base, logSuffix) })
 	if running { // its end still moves
 		l.Files[i].Sealed = l.Files[i].Size > smallSegment
 		return nil
 	}
-	end, err := last.lastOffsetFromIndex()
+	end, err := last.offsets.endOfSegment(last.name, last.base, last.size)
 	switch {
 	case err != nil:
 		return err
@@ -167,13 +167,19 @@ func (l *ForeignLog) planLastSegment(last *segment, running bool) error {
 	return nil
 }
 
+type foreignSegment struct {
+	name       string // of the log file
+	base, size int64
+	offsets    *index
+}
+
 // holdsOldFormat looks at the first batch of a segment and at the last one that the index knows. All batches of a topic had one
 // format at a time, and the older ones come first.
-func (s *segment) holdsOldFormat() (bool, error) {
-	if s.size.Load() == 0 {
+func (s *foreignSegment) holdsOldFormat(files vfs.FS) (bool, error) {
+	if s.size == 0 {
 		return false, nil
 	}
-	f, err := s.fs.Open(s.name(logSuffix))
+	f, err := files.Open(s.name)
 	if err != nil {
 		return false, err
 	}
@@ -201,7 +207,7 @@ const importFile = "import-unfinished"
 // CanImport says why an import cannot go to a directory, nil if it can.
 func CanImport(files vfs.FS, dir string) error {
 	entries, err := files.List(dir)
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {

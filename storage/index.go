@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const (
@@ -12,10 +14,18 @@ const (
 	timeEntrySize   = 12 // timestamp int64, relative offset int32
 )
 
+// indexEnv is what the indexes of all logs share.
+type indexEnv struct {
+	// fs is for writes, which must not be left half done. files is for reads, for which clients wait.
+	fs, files vfs.FS
+	// keptEntries of an index stay in memory when the file has them. A search reads blockEntries of the file at once.
+	keptEntries, blockEntries int
+}
+
 // index is a sparse index of a segment: entries of a fixed size, in which both columns ascend. Only the newest entries are in memory.
 // The others are searched in the file (index_search.go), so the page cache is their cache. An index can always be rebuilt from the log.
 type index struct {
-	env       *env
+	env       *indexEnv
 	path      string
 	entrySize int
 
@@ -42,8 +52,14 @@ type entry struct {
 	value int64 // a position or a timestamp
 }
 
-func newIndex(l *Log, path string, entrySize int) *index {
-	return &index{env: &l.env, path: path, entrySize: entrySize}
+// newOffsetIndex returns an index from offsets to positions. An index that never uses its file needs neither env nor path.
+func newOffsetIndex(env *indexEnv, path string) *index {
+	return &index{env: env, path: path, entrySize: offsetEntrySize}
+}
+
+// newTimeIndex is newOffsetIndex for an index from timestamps to offsets.
+func newTimeIndex(env *indexEnv, path string) *index {
+	return &index{env: env, path: path, entrySize: timeEntrySize}
 }
 
 func (ix *index) entryAt(entries []byte, i int) entry {
@@ -88,11 +104,17 @@ func (ix *index) state() indexState {
 // newest is the last entry of a loaded index, or noEntry.
 func (ix *index) newest() entry { return ix.lastOf(ix.state().buf) }
 
+// wasComputed says that the entry with a number comes from its batch, and not from the file, so that it needs no check.
+func (ix *index) wasComputed(number int) bool { return number*ix.entrySize >= ix.state().ownFrom }
+
 // size is the length in bytes of a loaded index.
 func (ix *index) size() int {
 	st := ix.state()
 	return st.spilled + len(st.buf)
 }
+
+// held is the memory that the entries take.
+func (ix *index) held() int { return cap(ix.state().buf) }
 
 // unwritten is the number of bytes that the file lacks.
 func (ix *index) unwritten() int {

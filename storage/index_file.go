@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -13,7 +14,7 @@ import (
 // open opens the file for reading. A missing file is a *CorruptError.
 func (ix *index) open() (vfs.File, error) {
 	f, err := ix.env.files.Open(ix.path)
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ix.damaged("is missing")
 	}
 	return f, err
@@ -24,7 +25,7 @@ func (ix *index) acquire(version int) (*handle, error) {
 	ix.mu.RLock()
 	h := ix.file
 	if h != nil {
-		h.refs.Add(1)
+		h.retain()
 	}
 	ix.mu.RUnlock()
 	if h != nil {
@@ -39,7 +40,7 @@ func (ix *index) acquire(version int) (*handle, error) {
 	defer ix.mu.Unlock()
 	// Lookups by time are too rare to be worth a descriptor.
 	if ix.file == nil && ix.version == version && ix.entrySize == offsetEntrySize {
-		h.refs.Add(1)
+		h.retain()
 		ix.file = h
 	}
 	return h, nil
@@ -118,7 +119,7 @@ func (ix *index) readLast(n int, limit int64) (entries []byte, pos int, err erro
 // endBelow returns where the file's entries below a relative offset end. It reads backwards, because a power cut may have left zeros
 // among the later entries. An offset never spans two sectors, so it is either whole or zero.
 func (ix *index) endBelow(f vfs.File, end int, limit int64) (int, error) {
-	block := make([]byte, ix.env.thresholds.blockEntries*ix.entrySize)
+	block := make([]byte, ix.env.blockEntries*ix.entrySize)
 	for end > 0 {
 		block = block[:min(len(block), end)]
 		if err := readFull(f, block, int64(end-len(block))); err != nil {
@@ -142,7 +143,7 @@ func (ix *index) load(logSize, limit int64) (blank bool, err error) {
 	var entries []byte
 	var pos int
 	if logSize > 0 {
-		entries, pos, err = ix.readLast(ix.env.thresholds.keptEntries, limit)
+		entries, pos, err = ix.readLast(ix.env.keptEntries, limit)
 	}
 	if last := ix.lastOf(entries); err == nil && ix.entrySize == offsetEntrySize && last.value >= logSize {
 		err = ix.damaged("entry %v in a log of %d bytes", last, logSize)
@@ -241,5 +242,5 @@ func (ix *index) noteWritten(version, end int) {
 		ix.written = end
 	}
 	ix.mu.Unlock()
-	ix.spill(ix.env.thresholds.keptEntries)
+	ix.spill(ix.env.keptEntries)
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -48,7 +49,7 @@ func (s *segment) checkGreatestTimestamp(ts int64) error {
 		return onlyIOError(err)
 	}
 	f, err := s.fs.Open(s.name(logSuffix))
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the segment was deleted a moment ago
 	} else if err != nil {
 		return err
@@ -84,7 +85,7 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 		return err
 	}
 	defer h.release()
-	made, end := &segment{base: s.base, offsets: &index{entrySize: offsetEntrySize}, times: &index{entrySize: timeEntrySize}}, s.base
+	made, end := &segment{base: s.base, offsets: newOffsetIndex(nil, ""), times: newTimeIndex(nil, "")}, s.base
 	hasMarkers := false
 	_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
 		made.noteAppended(b, pos, defaultIndexInterval)
@@ -102,8 +103,8 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	if ts, offset, ok := made.maxTs.get(); ok {
 		s.maxTs.note(ts, offset)
 	}
-	s.offsets.replaceBelow(end-s.base, made.offsets.buf)
-	s.times.replaceBelow(end-s.base, made.times.buf)
+	s.offsets.replaceBelow(end-s.base, made.offsets)
+	s.times.replaceBelow(end-s.base, made.times)
 	if !hasMarkers && !s.txns.known() {
 		s.txns.replaceUnloaded(nil) // saves a replay
 	}
@@ -115,7 +116,8 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 
 // replaceBelow replaces the entries below a relative offset, and keeps those that were appended during the rebuild. Any of these that
 // were spilled meanwhile are lost, which only makes the index sparser.
-func (ix *index) replaceBelow(limit int64, entries []byte) {
+func (ix *index) replaceBelow(limit int64, rebuilt *index) {
+	entries := rebuilt.buf
 	ix.mu.Lock()
 	for i := (ix.ownFrom - ix.spilled) / ix.entrySize; i < len(ix.buf)/ix.entrySize; i++ {
 		if e := ix.entryAt(ix.buf, i); e.rel >= limit && e.follows(ix.lastOf(entries)) {
@@ -166,6 +168,7 @@ func (s *segment) replaceIndexFiles() error {
 	return nil
 }
 
+// replaceFile is write for entries that were rebuilt. The file changes atomically.
 func (ix *index) replaceFile() error {
 	st := ix.state()
 	if !st.loaded || st.spilled > 0 { // only the transaction index was rebuilt
@@ -179,6 +182,7 @@ func (ix *index) replaceFile() error {
 	return nil
 }
 
+// replaceFile is write for entries that were rebuilt. The file changes atomically.
 func (t *txnIndex) replaceFile() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -189,7 +193,7 @@ func (t *txnIndex) replaceFile() error {
 	for _, e := range t.entries {
 		data = appendAborted(data, e)
 	}
-	if err := writeFileAtomic(t.fs, t.path, data); err != nil {
+	if err := writeFileAtomic(t.env.fs, t.path, data); err != nil {
 		return err
 	}
 	t.onDisk, t.dirty = len(t.entries), false

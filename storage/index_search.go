@@ -2,6 +2,7 @@ package storage
 
 import (
 	"sort"
+	"sync"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -68,11 +69,16 @@ func (ix *index) narrow(at *place, entries []byte, first int, by column, key int
 // interpolations is the number of reads after which searchFile stops guessing and bisects.
 const interpolations = 4
 
+// longestBlock bounds the bytes of indexEnv.blockEntries.
+const longestBlock = 2 << 10
+
+var blocks = sync.Pool{New: func() any { return new([longestBlock]byte) }}
+
 // searchFile searches the spilled entries, one block for each read. Keys grow about evenly in most segments, so it guesses the block
 // by interpolation. That takes one to three reads whatever the segment's size, which matters most when the file is not cached.
 func (ix *index) searchFile(f vfs.File, st indexState, by column, key int64) (place, error) {
-	r := newHeaderReader(nil, 0) // for its pooled buffer
-	defer r.free()
+	buf := blocks.Get().(*[longestBlock]byte)
+	defer blocks.Put(buf)
 	at, end := place{floor: noEntry, next: ix.entryAt(st.buf, 0)}, st.spilled/ix.entrySize
 	for reads := 0; at.count < end; reads++ { // the entries from at.count to end are unknown
 		share, low := 0.5, float64(by.of(at.floor))
@@ -82,9 +88,9 @@ func (ix *index) searchFile(f vfs.File, st indexState, by column, key int64) (pl
 		case reads < interpolations:
 			share = (float64(key) - low) / max(float64(by.of(at.next))-low, 1)
 		}
-		n := min(ix.env.thresholds.blockEntries, end-at.count)
+		n := min(ix.env.blockEntries, end-at.count)
 		first := min(at.count+max(int(max(share, 0)*float64(end-at.count))-n/2, 0), end-n)
-		block := r.win[:n*ix.entrySize]
+		block := buf[:n*ix.entrySize]
 		if err := ix.readEntries(f, block, first*ix.entrySize, at.floor); err != nil {
 			return at, err
 		}
@@ -109,4 +115,27 @@ func (ix *index) estimate(by column, key int64) entry {
 		return entry{}
 	}
 	return entry{rel: at.next.rel * key / by.of(at.next), value: at.next.value * key / by.of(at.next)}
+}
+
+// endOfSegment finds the offset after the last batch of an offset index's segment. It reads the log file from the last entry on, or from
+// its first batch if there is no good entry.
+func (ix *index) endOfSegment(logFile string, base, size int64) (int64, error) {
+	if size == 0 {
+		return base, nil
+	}
+	f, err := ix.env.files.Open(logFile)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	last, err := ix.last()
+	if err != nil && !isCorrupt(err) {
+		return 0, err
+	}
+	if last != noEntry && last.value < size {
+		if end, err := endOffset(f, last.value, size, base); !isCorrupt(err) {
+			return end, err
+		}
+	}
+	return endOffset(f, 0, size, base)
 }

@@ -18,8 +18,8 @@ import (
 func TestSearchInFileFindsEveryKey(t *testing.T) {
 	for seed := range uint64(40) {
 		rng, disk := rand.New(rand.NewPCG(seed, 3)), vfs.NewMem()
-		l := &Log{env: env{fs: &vfs.Patient{FS: disk}, files: disk, thresholds: tinyThresholds(seed)}}
-		ix := newIndex(l, "index", []int{offsetEntrySize, timeEntrySize}[seed%2])
+		env := &indexEnv{fs: disk, files: disk, keptEntries: 1 + int(seed/2%2), blockEntries: 1 + int(seed%3)}
+		ix := []*index{newOffsetIndex(env, "index"), newTimeIndex(env, "index")}[seed%2]
 		ix.replace(nil)
 		entries := []entry{noEntry}
 		for range 400 {
@@ -97,7 +97,7 @@ func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
 	}
 	_, recovered := openCompact(t, disk.KillClone(), "d", cfg, CleanerConfig{})
 	for _, s := range []*segment{l.active, recovered.active} {
-		if held, all := cap(s.offsets.buf)+cap(s.times.buf), s.offsets.size()+s.times.size(); held > 20_000 || all < 390_000 {
+		if held, all := s.offsets.held()+s.times.held(), s.offsets.size()+s.times.size(); held > 20_000 || all < 390_000 {
 			t.Errorf("%d of %d bytes are in memory", held, all)
 		}
 	}

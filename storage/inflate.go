@@ -229,3 +229,15 @@ func errPayload(err error, limit int) error {
 	}
 	return err
 }
+
+// beginInspection comes before payload if the caller may keep the payload for long. If it has to wait, it does so within idle.
+func (in *inflater) beginInspection(idle func(wait func())) {
+	select {
+	case in.inspected <- struct{}{}:
+	default:
+		idle(func() { in.inspected <- struct{}{} })
+	}
+}
+
+// endInspection follows each beginInspection.
+func (in *inflater) endInspection() { <-in.inspected }

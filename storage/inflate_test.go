@@ -219,7 +219,7 @@ func TestWaitingBatchesHoldNoMemory(t *testing.T) {
 			var all sync.WaitGroup
 			for range producers {
 				all.Go(func() {
-					if _, err := checkRecords(zstdRun(9<<20, 23), &TopicPartition{}, &cfg, &AppendOptions{Now: time.Now()}, in); err != nil {
+					if _, err := checkRecords(zstdRun(9<<20, 23), &TopicPartition{}, &cfg, &checkOptions{Now: time.Now()}, in); err != nil {
 						t.Error(err)
 					}
 				})

@@ -12,10 +12,10 @@ type Inspector interface {
 }
 
 // inspected is checkRecords for a batch with an Inspector. It decompresses the batch once, as a whole.
-func (w *recordWalk) inspected(b protocol.Batch, target protocol.Codec, opts *AppendOptions, in *inflater) ([]byte, error) {
+func (w *recordWalk) inspected(b protocol.Batch, target protocol.Codec, opts *checkOptions, in *inflater) ([]byte, error) {
 	if b.Codec() != protocol.None {
-		in.admit(opts.Inspector)
-		defer func() { <-in.inspected }()
+		in.beginInspection(opts.Inspector.Idle)
+		defer in.endInspection()
 	}
 	payload, err := in.payload(b, in.produced)
 	if err != nil {
@@ -50,13 +50,4 @@ func (l *Log) isStored(records []byte, inspector Inspector) (stored bool) {
 		stored = l.usable() == nil && l.producers.findDuplicate(b) != nil
 	})
 	return stored
-}
-
-// admit takes a token of inflater.inspected.
-func (in *inflater) admit(inspector Inspector) {
-	select {
-	case in.inspected <- struct{}{}:
-	default:
-		inspector.Idle(func() { in.inspected <- struct{}{} })
-	}
 }

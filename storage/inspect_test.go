@@ -34,7 +34,7 @@ func TestInspectionsLeaveBuffersForOtherTopics(t *testing.T) {
 		cfg.Validation = Strict
 		check := func(inspector Inspector) {
 			batch := protocol.AppendBatch(nil, protocol.BatchParams{Codec: protocol.LZ4, BaseTimestamp: -1}, []protocol.Record{{Value: []byte("v")}})
-			if _, err := checkClient(batch, &TopicPartition{}, &cfg, &AppendOptions{Inspector: inspector}, in); err != nil {
+			if _, err := checkClient(batch, &TopicPartition{}, &cfg, &checkOptions{fromClient: true, Inspector: inspector}, in); err != nil {
 				t.Error(err)
 			}
 		}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func (l *Log) finishInterrupted(files []vfs.Info) ([]vfs.Info, error) {
 		default:
 			continue
 		}
-		if err != nil && !errors.Is(err, errNotExist) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		changed = true
@@ -108,7 +109,7 @@ func (l *Log) finishSwap(swap string, size int64, files []vfs.Info) error {
 			continue
 		}
 		if slices.Contains([]string{logSuffix, offsetsSuffix, timesSuffix, txnSuffix}, suffix) && !(off == base && suffix == logSuffix) {
-			if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil && !errors.Is(err, errNotExist) {
+			if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}

@@ -142,7 +142,7 @@ func TestReleaseTakesOneFsyncForEachLog(t *testing.T) {
 }
 
 func TestBusyJournalIsNotErasedInAddition(t *testing.T) {
-	r := newJournalRig(t, 1, 2*journalPage)
+	r := newJournalRig(t, 1, 2*vfs.Page)
 	for range 6 {
 		r.appendAndSync(0)
 	}

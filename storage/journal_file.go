@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"sync"
 
@@ -21,7 +22,10 @@ func journalPaths(dir string) [2]string {
 	return [2]string{path.Join(dir, JournalFiles[0]), path.Join(dir, JournalFiles[1])}
 }
 
-var journalZeros = sync.OnceValue(func() []byte { return vfs.Pages(writeBackPiece)[:writeBackPiece] })
+// erasePiece is small, because the next round waits in the disk's queue behind it.
+const erasePiece = 512 << 10
+
+var journalZeros = sync.OnceValue(func() []byte { return vfs.Pages(erasePiece)[:erasePiece] })
 
 // journalFile is one of the two files of a journal. It is filled with zeros ahead of the rounds, and used again and again: a durable write
 // to blocks that exist already is one disk write, whereas a file that grows, or is only preallocated, also needs the file system's journal.
@@ -41,7 +45,7 @@ type journalFile struct {
 // find notes the file that an earlier process has left.
 func (f *journalFile) find(files vfs.FS, erased bool) error {
 	info, err := files.Stat(f.name)
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if f.size = info.Size; !erased {
@@ -107,11 +111,10 @@ func (f *journalFile) invalidate(files vfs.FS) error {
 	return f.writeZeros(files, 0, journalPage)
 }
 
-// erase overwrites an invalidated file with zeros, from its end down to a position, until stop returns true. Its pieces are as small as those
-// of writeback.go, for the same reason.
+// erase overwrites an invalidated file with zeros, from its end down to a position, until stop returns true.
 func (f *journalFile) erase(files vfs.FS, downTo int64, stop func() bool) error {
 	for f.used > downTo && !stop() {
-		from := max(f.used-writeBackPiece, downTo)
+		from := max(f.used-erasePiece, downTo)
 		if err := f.writeZeros(files, from, f.used); err != nil {
 			return err
 		}
@@ -130,7 +133,7 @@ func (f *journalFile) writeZeros(files vfs.FS, from, to int64) error {
 // remove needs no space, which an overwrite does on file systems that copy on write.
 func (f *journalFile) remove(files vfs.FS) error {
 	f.close()
-	if _, err := files.Stat(f.name); !errors.Is(err, errNotExist) || errors.Is(err, vfs.ErrBrokenLink) || f.size+f.used > 0 {
+	if _, err := files.Stat(f.name); !errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrBrokenLink) || f.size+f.used > 0 {
 		if err := removeDurably(files, f.name); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package storage
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"iter"
 	"slices"
@@ -44,7 +43,7 @@ func (h journalHeader) appendPage(page []byte) []byte {
 	page = append(page, journalMagic...)
 	page = binary.BigEndian.AppendUint64(page, h.generation)
 	page = binary.BigEndian.AppendUint64(page, h.salt)
-	page = binary.BigEndian.AppendUint32(page, crc32.Checksum(page[start:], castagnoli))
+	page = binary.BigEndian.AppendUint32(page, checksum(page[start:]))
 	return padToPage(page)
 }
 
@@ -60,7 +59,7 @@ func appendEntryHeader(round []byte, key noteKey, offset, size int64) []byte {
 func sealRound(round []byte, salt uint64) {
 	binary.BigEndian.PutUint32(round[4:], uint32(len(round)))
 	binary.BigEndian.PutUint64(round[8:], salt)
-	binary.BigEndian.PutUint32(round, crc32.Checksum(round[4:], castagnoli))
+	binary.BigEndian.PutUint32(round, checksum(round[4:]))
 }
 
 // headerState is what the beginning of a file says about it.
@@ -74,11 +73,11 @@ const (
 )
 
 func parseJournalHeader(data []byte) (journalHeader, headerState) {
-	const version, checksum = len(journalMagic) - 1, journalFileHeader - 4
+	const version, crc = len(journalMagic) - 1, journalFileHeader - 4
 	if len(data) < journalFileHeader || bytes.Equal(data[:journalFileHeader], zeroPage[:journalFileHeader]) {
 		return journalHeader{}, headerUnused
 	}
-	intact := string(data[:version]) == journalMagic[:version] && binary.BigEndian.Uint32(data[checksum:]) == crc32.Checksum(data[:checksum], castagnoli)
+	intact := string(data[:version]) == journalMagic[:version] && binary.BigEndian.Uint32(data[crc:]) == checksum(data[:crc])
 	switch {
 	case !intact || data[version] < journalMagic[version]:
 		return journalHeader{}, headerDamaged
@@ -104,7 +103,7 @@ func readRounds(file io.ReaderAt, fileSize int64, salt uint64, use func(entries 
 			if err := readFull(file, round, pos); err != nil {
 				return false, err
 			}
-			intact = binary.BigEndian.Uint32(round) == crc32.Checksum(round[4:], castagnoli)
+			intact = binary.BigEndian.Uint32(round) == checksum(round[4:])
 		}
 		if !intact {
 			pos += journalPage
@@ -130,7 +129,7 @@ type journalEntry struct {
 func journalEntries(round []byte) iter.Seq[journalEntry] {
 	return func(yield func(journalEntry) bool) {
 		for len(round) >= journalEntryHeader {
-			key := noteKey{TopicID(round[:16]), int32(binary.BigEndian.Uint32(round[16:]))}
+			key := noteKey{topic: TopicID(round[:16]), partition: int32(binary.BigEndian.Uint32(round[16:]))}
 			offset, size := int64(binary.BigEndian.Uint64(round[20:])), int64(binary.BigEndian.Uint32(round[28:]))
 			if round = round[journalEntryHeader:]; size > int64(len(round)) || !yield(journalEntry{key, offset, round[:size]}) {
 				return

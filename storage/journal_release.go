@@ -6,17 +6,19 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/overlap"
 )
 
 const (
 	// releaseSyncsAtOnce lets the fsyncs share the commits of the file system. A round queues behind at most that many writes.
 	releaseSyncsAtOnce = 8
 	// hurriedSyncsAtOnce applies once the current file is half full.
-	hurriedSyncsAtOnce   = 32
-	journalEraseInterval = time.Minute
-	// longestJournalErasure is for all directories at a shutdown, which must not run into the time limit of a service manager.
-	longestJournalErasure = 2 * time.Second
+	hurriedSyncsAtOnce = 32
 )
+
+// journalEraseInterval is the period of journal.erase.
+const journalEraseInterval = time.Minute
 
 // leaveFullFile goes on with the other file, if that has been released. Under writing.
 func (j *journal) leaveFullFile() {
@@ -46,7 +48,7 @@ func (j *journal) release(f *journalFile, eraseFrom int64) {
 	err := j.syncLogs(logs)
 	if err == nil {
 		if err = j.empty(f, eraseFrom); err != nil {
-			_ = j.dir.failOpen(err)
+			_ = j.opts.dir.fail(err)
 		}
 	}
 	j.mu.Lock()
@@ -59,47 +61,34 @@ func (j *journal) release(f *journalFile, eraseFrom int64) {
 
 func (j *journal) empty(f *journalFile, eraseFrom int64) error {
 	if j.lacksSpace() {
-		return f.remove(j.fs)
+		return f.remove(j.opts.files)
 	}
-	if err := f.invalidate(j.fs); err != nil {
+	if err := f.invalidate(j.opts.files); err != nil {
 		return err
 	}
-	return f.erase(j.fs, eraseFrom, j.stopped.Load) // a clean shutdown erases the rest
+	return f.erase(j.opts.files, eraseFrom, j.opts.stopped.Load) // a clean shutdown erases the rest
 }
 
 func (j *journal) syncLogs(journaled []journaledLog) error {
-	var logs []*Log
+	var logs []journalLog
 	for _, in := range journaled {
-		if in.end > max(in.log.RecoveryPoint(), in.log.unsyncedTail().inSegments.end) {
+		if in.end > in.log.DurableInSegments() {
 			logs = append(logs, in.log)
 		}
 	}
+	syncLog := func(_ context.Context, l journalLog) error { return l.SyncSegments(j.fillsUp.Load) }
 	for len(logs) > 0 {
 		atOnce := releaseSyncsAtOnce
 		if j.fillsUp.Load() {
 			atOnce = hurriedSyncsAtOnce
 		}
 		next := logs[:min(atOnce, len(logs))]
-		if err := parallel(atOnce, next, j.syncLog); err != nil {
+		if err := overlap.UntilError(context.Background(), atOnce, next, syncLog); err != nil {
 			return err
 		}
 		logs = logs[len(next):]
 	}
 	return nil
-}
-
-func (j *journal) syncLog(l *Log) error {
-	err := l.writeBack(l.unsyncedTail().to.seg, j.fillsUp.Load)
-	if j.stopped.Load() {
-		return errClosed
-	}
-	if err == nil {
-		err = l.syncInSegment(l.unsyncedTail())
-	}
-	if l.removed.Load() {
-		return nil
-	}
-	return err
 }
 
 // erase is the periodic task that releases one file, and overwrites all of it with zeros. So the journal keeps no record for longer than
@@ -127,7 +116,7 @@ func (j *journal) beginRelease(needsRelease func(*journalFile) bool) *journalFil
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
-	case j.dir.err() != nil, j.other.releasing, !needsRelease(j.other) && !needsRelease(j.current):
+	case j.opts.dir.err() != nil, j.other.releasing, !needsRelease(j.other) && !needsRelease(j.current):
 		return nil
 	case j.other.end == 0: // otherwise its last release has failed
 		j.switchFiles()
@@ -139,33 +128,32 @@ func (j *journal) beginRelease(needsRelease func(*journalFile) bool) *journalFil
 // retire ends the use of a journal whose logs have been flushed. The files stay for the next start, with only zeros, because growing them
 // again would slow that start's first minutes. If ctx ends before they are erased, they are removed.
 func (j *journal) retire(ctx context.Context) error {
-	j.close()
-	defer j.close()
-	// The older file goes first, because the newer one may have a truncation of its records.
-	for _, f := range []*journalFile{j.other, j.current} {
-		err := f.invalidate(j.dir.fs)
+	return j.end(func(f *journalFile) error {
+		err := f.invalidate(j.opts.dir.fs)
 		if err == nil && !j.lacksSpace() {
-			err = f.erase(j.dir.fs, 0, func() bool { return ctx.Err() != nil })
+			err = f.erase(j.opts.dir.fs, 0, func() bool { return ctx.Err() != nil })
 		}
 		if lacksSpace(err) || err == nil && f.used > 0 {
-			err = f.remove(j.dir.fs)
+			err = f.remove(j.opts.dir.fs)
 		}
-		if err != nil {
-			return fmt.Errorf("erase the journal: %w", err)
-		}
-	}
-	j.marked.Store(false)
-	return letPreviousReleaseIn(j.dir.fs, j.dir.path)
+		return err
+	})
 }
 
 // remove is retire without keeping the files.
 func (j *journal) remove() error {
+	return j.end(func(f *journalFile) error { return f.remove(j.opts.dir.fs) })
+}
+
+func (j *journal) end(empty func(*journalFile) error) error {
 	j.close()
+	defer j.close()
+	// The older file goes first, because the newer one may have a truncation of its records.
 	for _, f := range []*journalFile{j.other, j.current} {
-		if err := f.remove(j.dir.fs); err != nil {
-			return fmt.Errorf("remove the journal: %w", err)
+		if err := empty(f); err != nil {
+			return fmt.Errorf("erase the journal: %w", err)
 		}
 	}
 	j.marked.Store(false)
-	return letPreviousReleaseIn(j.dir.fs, j.dir.path)
+	return letPreviousReleaseIn(j.opts.dir.fs, j.opts.dir.path)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 )
 
-// replay finishes the load of the logs for which the journal has more records, and takes the journal out of use.
-func (j *journal) replay(s *journalSummary, loaded []*Log) error {
+// replayJournal finishes the load of the logs for which the journal has more records, and takes the journal out of use.
+func (d *logDir) replayJournal(s *journalSummary, loaded []*Log) error {
 	short := map[noteKey][]*Log{} // an operator may have copied a log to another name
 	for _, l := range loaded {
 		if l.awaitsReplay != nil {
@@ -18,15 +18,15 @@ func (j *journal) replay(s *journalSummary, loaded []*Log) error {
 		}
 	}
 	if len(short) > 0 {
-		if err := s.appendTo(short); lacksSpace(err) {
+		if err := appendJournaled(s, short); lacksSpace(err) {
 			return fmt.Errorf("%s has no space for the acknowledged records that only its journal has; free up to %d MiB there, or enlarge the "+
-				"volume, but do not delete the journal: %w", j.dir.path, s.bytes>>20+1, errors.Unwrap(noSpaceIn(err)))
+				"volume, but do not delete the journal: %w", d.path, s.bytes>>20+1, noSpaceCause(err))
 		} else if err != nil {
 			return err
 		}
 	}
 	// After a crash of the process alone nothing was appended, but the records may still be only in the page cache.
-	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return s.endOf(l) == 0 || l.active == nil })
+	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return s.endOf(l.noteKey()) == 0 || l.active == nil })
 	err := parallel(flushesAtOnce, logs, func(l *Log) error {
 		if err := l.endReplay(); err != nil {
 			return fmt.Errorf("load %s: %w", l.tp, err)
@@ -36,14 +36,14 @@ func (j *journal) replay(s *journalSummary, loaded []*Log) error {
 	if err != nil {
 		return err
 	}
-	return j.takeOver(s)
+	return d.journal.takeOver(s)
 }
 
-// appendTo reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
+// appendJournaled reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
 // retention.
-func (s *journalSummary) appendTo(logs map[noteKey][]*Log) error {
+func appendJournaled(s *journalSummary, logs map[noteKey][]*Log) error {
 	open := map[*Log]bool{}
-	return s.eachEntry(func(n int, e journalEntry) error {
+	return s.read(func(e journalEntry, truncatedTo int64) error {
 		for _, l := range logs[e.key] {
 			if !open[l] && len(open) >= l.thresholds.replayedAtOnce {
 				if err := closeReplayed(open); err != nil {
@@ -51,7 +51,7 @@ func (s *journalSummary) appendTo(logs map[noteKey][]*Log) error {
 				}
 			}
 			open[l] = true
-			if err := l.replayEntry(e, s.logs[e.key].truncationAfter(n)); err != nil {
+			if err := l.replayEntry(e, truncatedTo); err != nil {
 				return fmt.Errorf("replay the journal into %s: %w", l.tp, err)
 			}
 		}
@@ -143,9 +143,9 @@ func (l *Log) endReplay() error {
 
 // takeOver prepares the files that the start has found for new rounds. The periodic task erases their records.
 func (j *journal) takeOver(s *journalSummary) error {
-	erased := j.dir.clean && len(s.found) == 0 && !keepsPreviousReleaseOut(j.dir.fs, j.dir.path)
+	erased := j.cleanShutdown && len(s.found) == 0 && !keepsPreviousReleaseOut(j.opts.dir.fs, j.opts.dir.path)
 	for i := range j.files {
-		if err := j.files[i].find(j.dir.fs, erased); err != nil {
+		if err := j.files[i].find(j.opts.dir.fs, erased); err != nil {
 			return err
 		}
 	}
@@ -155,13 +155,13 @@ func (j *journal) takeOver(s *journalSummary) error {
 		if i := slices.Index(JournalFiles[:], path.Base(found.name)); i >= 0 {
 			f = &j.files[i]
 		}
-		if err := f.invalidateFound(j.dir.fs); err != nil {
+		if err := f.invalidateFound(j.opts.dir.fs); err != nil {
 			return fmt.Errorf("take the journal out of use: %w", err)
 		}
 	}
 	for i := range j.files {
 		if f := &j.files[i]; f.size > 0 && !f.reusable {
-			if err := f.remove(j.dir.fs); err != nil {
+			if err := f.remove(j.opts.dir.fs); err != nil {
 				return fmt.Errorf("remove the journal: %w", err)
 			}
 		}

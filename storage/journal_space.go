@@ -3,6 +3,9 @@ package storage
 // The journal's two files take at most a tenth of their volume, and 512 MiB. They never make the directory full: they grow only while
 // twice the directory's reserve stays free, and are removed when the free space has fallen halfway from there to the reserve.
 
+// defaultJournalFileBytes leaves a file of 256 MiB room for truncations.
+const defaultJournalFileBytes = 240 << 20
+
 // leastTruncationRoom is for the rounds that have only truncations, which a file also takes when it is too full for tails.
 const leastTruncationRoom = 64 * journalPage
 
@@ -14,15 +17,15 @@ func (l journalLimits) isFull(end int64) bool { return end > 0 && end >= l.tails
 
 // limitsOf needs the file to belong to the caller.
 func (j *journal) limitsOf(f *journalFile) journalLimits {
-	space, tails := j.dir.space.last.Load(), j.thresholds.journalFileBytes
+	volume, tails := j.opts.space.measured(), j.opts.fileBytes
 	room := max(tails/15, leastTruncationRoom)
-	if share := space.TotalBytes / 20; share > 0 && share < tails+room {
+	if share := volume.TotalBytes / 20; share > 0 && share < tails+room {
 		room = max(share/16, leastTruncationRoom)
 		tails = min(tails, share-room)
 	}
 	limits := journalLimits{tails: max(tails, 0), truncations: max(tails, 0) + room}
-	if space.TotalBytes > 0 {
-		limits.tails = min(limits.tails, f.size+max(space.FreeBytes-2*space.ReserveBytes, 0))
+	if volume.TotalBytes > 0 {
+		limits.tails = min(limits.tails, f.size+max(volume.FreeBytes-2*volume.ReserveBytes, 0))
 	}
 	if j.lacksSpace() {
 		limits.tails = 0
@@ -32,8 +35,8 @@ func (j *journal) limitsOf(f *journalFile) journalLimits {
 }
 
 func (j *journal) lacksSpace() bool {
-	space := j.dir.space.last.Load()
-	return space.Full || space.FreeBytes/3 < space.ReserveBytes/2
+	volume := j.opts.space.measured()
+	return volume.Full || volume.FreeBytes/3 < volume.ReserveBytes/2
 }
 
 // yieldSpace is the periodic task that removes both files when the volume fills.

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -12,10 +13,12 @@ import (
 
 func TestJournalTakesATenthOfItsVolumeAnd512MiBAtMost(t *testing.T) {
 	for _, total := range []int64{1 << 20, 64 << 20, 1 << 30, 5 << 30, 6 << 30, 1 << 40} {
-		r := newJournalRig(t, 0, defaultThresholds().journalFileBytes)
-		r.mem.SetCapacity(total)
-		r.m.dirs[0].space.check()
-		j := r.m.dirs[0].journal
+		disk, reserve := vfs.NewMem(), new(atomic.Pointer[SpaceLimits])
+		disk.SetCapacity(total)
+		reserve.Store(&SpaceLimits{})
+		volume := newDirSpace(".", spaceOptions{fs: disk, limits: reserve, running: new(atomic.Bool), now: time.Now})
+		volume.check()
+		j := newJournal(journalOptions{space: volume, fileBytes: defaultJournalFileBytes})
 		limits, want := j.limitsOf(j.current), min(total/20, 256<<20)
 		if limits.tails > 0 && limits.truncations != want || (limits.tails < want*9/10) != (total < 5<<20) {
 			t.Errorf("on a volume of %d MiB, a file has the limits %+v", total>>20, limits)

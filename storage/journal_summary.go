@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -20,10 +21,17 @@ var journalMark = TopicPartition{Topic: "gregor:journal"}
 
 // findMark is called with the checkpoint that the start has found. If that is missing or damaged, the journal counts: an operator removes
 // the checkpoint to have all records checked, and other programs do not.
-func (j *journal) findMark(recoveryPoints map[TopicPartition]int64) {
+func (j *journal) findMark(recoveryPoints map[TopicPartition]int64, cleanShutdown bool) {
 	_, marked := recoveryPoints[journalMark]
-	j.outdated = j.dir.clean || len(recoveryPoints) > 0 && !marked
+	j.cleanShutdown, j.outdated = cleanShutdown, cleanShutdown || len(recoveryPoints) > 0 && !marked
 	j.marked.Store(!j.outdated)
+}
+
+// addMark completes the entries of a checkpoint.
+func (j *journal) addMark(recoveryPoints map[TopicPartition]int64) {
+	if j.marked.Load() {
+		recoveryPoints[journalMark] = 0
+	}
 }
 
 // foundJournalFile is a file of the journal that is not marked as unused.
@@ -42,7 +50,7 @@ func findJournalFiles(files vfs.FS, dir string) (found []foundJournalFile, err e
 		var pair []foundJournalFile
 		for _, name := range names {
 			f := foundJournalFile{name: path.Join(dir, name), former: names == formerJournalFiles}
-			if info, err := files.Stat(f.name); errors.Is(err, errNotExist) || err == nil && info.Dir {
+			if info, err := files.Stat(f.name); errors.Is(err, fs.ErrNotExist) || err == nil && info.Dir {
 				continue
 			}
 			if f.journalHeader, f.state, err = readJournalHeader(files, f.name); err != nil {
@@ -89,6 +97,12 @@ func HasJournal(files vfs.FS, dir string) (bool, error) {
 	return len(found) > 0 || keepsPreviousReleaseOut(files, dir), err
 }
 
+// checkFormatIn returns a *LaterFormatError for a journal of a later release. It writes nothing, and ignores files that it cannot read.
+func checkFormatIn(files vfs.FS, dir string) error {
+	found, _ := findJournalFiles(files, dir)
+	return checkJournalFormat(found)
+}
+
 // checkJournalFormat rejects a journal whose records this release would lose.
 func checkJournalFormat(found []foundJournalFile) error {
 	for _, f := range found {
@@ -130,14 +144,14 @@ type summarizedTruncation struct {
 
 // summarize reads the journal that a crash has left.
 func (j *journal) summarize(log zerolog.Logger) (*journalSummary, error) {
-	found, err := findJournalFiles(j.dir.fs, j.dir.path)
+	found, err := findJournalFiles(j.opts.dir.fs, j.opts.dir.path)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkJournalFormat(found); err != nil { // CheckFormats could not read the file
 		return nil, err
 	}
-	s := &journalSummary{fs: j.dir.fs, found: found, logs: map[noteKey]*summarizedLog{}, damaged: map[string]bool{}}
+	s := &journalSummary{fs: j.opts.dir.fs, found: found, logs: map[noteKey]*summarizedLog{}, damaged: map[string]bool{}}
 	for _, f := range found {
 		switch outdated := j.outdated || f.former != found[len(found)-1].former; {
 		case f.state == headerUnused:
@@ -159,6 +173,11 @@ func (j *journal) summarize(log zerolog.Logger) (*journalSummary, error) {
 		}
 	}
 	return s, nil
+}
+
+// read reads the journal again. use gets each entry, and the offset from which later entries replace its records.
+func (s *journalSummary) read(use func(e journalEntry, truncatedTo int64) error) error {
+	return s.eachEntry(func(n int, e journalEntry) error { return use(e, s.logs[e.key].truncationAfter(n)) })
 }
 
 // eachEntry reads the entries in their order, and numbers them.
@@ -222,8 +241,8 @@ func (l *summarizedLog) truncationAfter(entry int) int64 {
 }
 
 // endOf returns where a log ends according to the journal, or 0.
-func (s *journalSummary) endOf(l *Log) int64 {
-	if summarized := s.logs[l.noteKey()]; summarized != nil {
+func (s *journalSummary) endOf(key noteKey) int64 {
+	if summarized := s.logs[key]; summarized != nil {
 		return summarized.end
 	}
 	return 0

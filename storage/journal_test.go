@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
@@ -194,8 +195,12 @@ func (r *journalRig) failJournal(kind vfs.OpKind, fault vfs.Fault) {
 	})
 }
 
+func journalFilesIn(dir string) [2]string {
+	return [2]string{dir + "/" + JournalFiles[0], dir + "/" + JournalFiles[1]}
+}
+
 func journalBytes(disk vfs.FS) (all []byte) {
-	for _, name := range journalPaths("data") {
+	for _, name := range journalFilesIn("data") {
 		data, _ := readFile(disk, name, 256<<20) // a missing file has no bytes
 		all = append(all, data...)
 	}
@@ -205,16 +210,14 @@ func journalBytes(disk vfs.FS) (all []byte) {
 // awaitSyncs returns when no round and no release is running.
 func (m *Manager) awaitSyncs() {
 	for _, d := range m.dirs {
-		d.journal.writing.Lock()
-		d.journal.releases.Wait()
-		d.journal.writing.Unlock()
+		d.journal.awaitIdle()
 	}
 }
 
 // The power is cut before every operation on the journal and before every fsync, and a second time during the start that follows.
 func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
 	for seed := range seedCount(8) {
-		rng, r := rand.New(rand.NewPCG(seed, 3)), newJournalRig(t, 3, 4*journalPage)
+		rng, r := rand.New(rand.NewPCG(seed, 3)), newJournalRig(t, 3, 4*vfs.Page)
 		cuts := 0
 		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 			if op.Kind != vfs.OpSync && op.Kind != vfs.OpSyncDir && !strings.Contains(op.Name, "gregor.journal") {
@@ -243,12 +246,12 @@ func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
 			case kind == 6:
 				r.m.AwaitIdle()
 			case kind < 9:
-				r.append(i, rng.IntN(2*journalPage))
+				r.append(i, rng.IntN(2*vfs.Page))
 			default:
 				r.appendAndSync(rng.Perm(3)[i:]...)
 			}
 		}
-		if r.m.dirs[0].journal.generation < 2 {
+		if r.m.dirs[0].journal.switches() < 2 {
 			t.Errorf("seed %d has used no file of the journal twice", seed)
 		}
 	}
@@ -296,7 +299,7 @@ func TestCleanShutdownLeavesOnlyZerosForTheNextStart(t *testing.T) {
 	must(t, r.m.Close(t.Context()))
 	checkpoint, err := readFile(r.mem, "data/"+recoveryPointFile, smallFileLimit)
 	must(t, err)
-	if left := journalBytes(r.mem.CrashClone(1)); !bytes.Equal(left, make([]byte, size)) || bytes.Contains(checkpoint, []byte(journalMark.Topic)) {
+	if left := journalBytes(r.mem.CrashClone(1)); !bytes.Equal(left, make([]byte, size)) || bytes.Contains(checkpoint, []byte("gregor:journal")) {
 		t.Errorf("the journal has %d of %d bytes, or not only zeros, or its mark is in %q", len(left), size, checkpoint)
 	}
 	if has, err := HasJournal(r.mem.CrashClone(1), "data"); has || err != nil {
@@ -310,8 +313,9 @@ func TestCleanShutdownLeavesOnlyZerosForTheNextStart(t *testing.T) {
 	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.a:1]" {
 		t.Errorf("the first tail after a clean start: %s", got)
 	}
-	if used := r.m.dirs[0].journal.current; used.size != int64(size) || used.used != 3*journalPage {
-		t.Errorf("after the start, %d of %d bytes are used", used.used, used.size)
+	all := journalBytes(r.mem)
+	if used := len(bytes.TrimRight(all, "\x00")); len(all) != size || (used+vfs.Page-1)/vfs.Page != 3 {
+		t.Errorf("after the start, %d of %d bytes are used", used, len(all))
 	}
 	r.checkPowerCuts()
 }
@@ -375,7 +379,7 @@ func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 
 func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
 	for rounds := range 12 { // the files are in each state when the load ends
-		r := newJournalRig(t, 2, 4*journalPage)
+		r := newJournalRig(t, 2, 4*vfs.Page)
 		for range rounds + 1 {
 			r.appendAndSync(0, 1)
 		}
@@ -451,10 +455,12 @@ func TestDamagedJournalLeavesAPrefixOfEachLog(t *testing.T) {
 	}
 	for page, records := range []int{0, 0, 3, 1, 2} {
 		disk := r.withoutRecords()
-		f, err := disk.Open(journalPaths("data")[0])
+		f, err := disk.Open(journalFilesIn("data")[0])
 		must(t, err)
-		must(t, errors.Join(writeFull(f, []byte("rot"), int64(page)*journalPage+20), f.Close()))
-		if _, damaged := parseJournal(t, journalBytes(disk)); damaged != (page < 4) { // the last round may have been torn
+		must(t, errors.Join(writeFull(f, []byte("rot"), int64(page)*vfs.Page+20), f.Close()))
+		var logged strings.Builder
+		must(t, ReplayJournals(Options{FS: disk.KillClone(), Dirs: []string{"data"}, NodeID: 1, Log: zerolog.New(&logged)}))
+		if damaged := strings.Contains(logged.String(), "the journal is damaged"); damaged != (page < 4) { // the last round may have been torn
 			t.Errorf("page %d: damaged is %t", page, damaged)
 		}
 		if got := recoveredValues(t, disk); !slices.Equal(got, r.written[0][:records]) {
@@ -479,7 +485,7 @@ func TestFullDiskStopsOnlyTheJournal(t *testing.T) {
 func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) { synctest.Test(t, testJournalStays) }
 
 func testJournalStays(t *testing.T) {
-	r := newJournalRig(t, 1, 2*journalPage)
+	r := newJournalRig(t, 1, 2*vfs.Page)
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, epochFile) {
 			return &vfs.Fault{Err: syscall.EMFILE}
@@ -490,14 +496,14 @@ func testJournalStays(t *testing.T) {
 	r.roll(0) // so that the release needs a flush
 	r.appendAndSync(0)
 	r.checkPowerCuts()
-	if j := r.m.dirs[0].journal; j.generation != 1 || j.other.end == 0 {
-		t.Errorf("the journal is in generation %d, and its other file ends at %d", j.generation, j.other.end)
+	if inUse, err := JournalFilesInUse(r.mem, "data"); r.m.dirs[0].journal.switches() != 1 || len(inUse) != 2 || err != nil {
+		t.Errorf("after %d switches, %v are in use: %v", r.m.dirs[0].journal.switches(), inUse, err)
 	}
 	r.faulty.SetRule(nil)
 	r.m.dirs[0].journal.erase()
 	r.appendAndSync(0)
-	if j := r.m.dirs[0].journal; j.generation != 2 {
-		t.Errorf("with descriptors, the journal is in generation %d", j.generation)
+	if n := r.m.dirs[0].journal.switches(); n != 2 {
+		t.Errorf("with descriptors, the journal has switched %d times", n)
 	}
 	r.checkPowerCuts()
 }
@@ -578,8 +584,8 @@ func parseJournal(t *testing.T, file []byte) (rounds [][]byte, damaged bool) {
 
 func FuzzJournal(f *testing.F) {
 	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: 3}, three())
-	entry := append(appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 2, int64(len(batch))), batch...)
-	f.Add(slices.Concat(entry, appendEntryHeader(nil, noteKey{TopicID{7}, 1}, 4, 0), entry))
+	entry := append(appendEntryHeader(nil, noteKey{topic: TopicID{7}, partition: 1}, 2, int64(len(batch))), batch...)
+	f.Add(slices.Concat(entry, appendEntryHeader(nil, noteKey{topic: TopicID{7}, partition: 1}, 4, 0), entry))
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		header := journalHeader{generation: 1, salt: 2}
 		parseJournal(t, entries)

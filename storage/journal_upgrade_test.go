@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"os"
 	"slices"
 	"testing"
@@ -16,7 +15,7 @@ func TestJournalOfRelease090IsReplayedAndRemoved(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
 	r.appendAndSync(0)
 	disk := r.withoutRecords()
-	must(t, errors.Join(letPreviousReleaseIn(disk, "data"), renameDurably(disk, journalPaths("data")[0], "data/"+formerJournalFiles[1])))
+	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), renameDurably(disk, journalFilesIn("data")[0], "data/gregor.journal.1")))
 	if got := recoveredValues(t, disk); !slices.Equal(got, r.written[0]) {
 		t.Errorf("the log has %q", got)
 	}
@@ -30,10 +29,15 @@ func TestJournalIsNotReplayedAfterRelease090HasRun(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
 	r.appendAndSync(0)
 	disk := r.withoutRecords()
-	must(t, errors.Join(letPreviousReleaseIn(disk, "data"), writeFileAtomic(disk, "data/"+formerJournalFiles[0], zeroPage[:])))
+	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), writeFileAtomic(disk, "data/gregor.journal.0", make([]byte, vfs.Page))))
 	if got := recoveredValues(t, disk); len(got) > 0 {
 		t.Errorf("the log has %q", got)
 	}
+}
+
+func hasGuard(disk vfs.FS) bool {
+	info, err := disk.Stat("data/gregor.journal.0")
+	return err == nil && info.Dir
 }
 
 // compat-tests/upgrade starts the real binary. COMPAT(0.9)
@@ -42,11 +46,11 @@ func TestPreviousReleaseIsKeptOutWhileTheJournalMayHaveRecords(t *testing.T) {
 	r.appendAndSync(0)
 	for seed := range uint64(20) {
 		disk := r.mem.CrashClone(seed)
-		if !keepsPreviousReleaseOut(disk, "data") {
+		if !hasGuard(disk) {
 			t.Fatal("a power cut lets the previous release in")
 		}
 		must(t, ReplayJournals(Options{FS: disk, Dirs: []string{"data"}, NodeID: 1}))
-		if disk = disk.CrashClone(seed); keepsPreviousReleaseOut(disk, "data") || len(journalBytes(disk)) > 0 {
+		if disk = disk.CrashClone(seed); hasGuard(disk) || len(journalBytes(disk)) > 0 {
 			t.Fatal("a replay leaves the journal, or keeps the previous release out")
 		}
 		must(t, r.checkDisk(disk))
@@ -54,13 +58,12 @@ func TestPreviousReleaseIsKeptOutWhileTheJournalMayHaveRecords(t *testing.T) {
 }
 
 func TestLaterFormatOfTheJournalEndsTheStartBeforeAnyWrite(t *testing.T) {
-	for _, name := range append(JournalFiles[:], formerJournalFiles[1]) {
+	for _, name := range append(JournalFiles[:], "gregor.journal.1") {
 		for _, torn := range []bool{false, true} {
 			r := newJournalRig(t, 1, 1<<20, "other")
-			header := journalHeader{1, 2}.appendPage(nil)
-			header[len(journalMagic)-1] = '2'
+			header := append([]byte("gregor journal 2"), make([]byte, vfs.Page-16)...)
 			if !torn {
-				binary.BigEndian.PutUint32(header[journalFileHeader-4:], crc32.Checksum(header[:journalFileHeader-4], castagnoli))
+				binary.BigEndian.PutUint32(header[32:], checksum(header[:32]))
 			}
 			disk := r.mem.KillClone()
 			must(t, writeFileAtomic(disk, "other/"+name, header))
@@ -96,7 +99,7 @@ func TestJournalFileWithAnotherNameIsNotWrittenAgain(t *testing.T) {
 		r.logs[0].shut()
 		r.m.unlock()
 		if start == 0 {
-			must(t, os.Link(journalPaths(dir)[0], other))
+			must(t, os.Link(journalFilesIn(dir)[0], other))
 			copied, err = os.ReadFile(other)
 			must(t, err)
 		}

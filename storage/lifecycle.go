@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path"
 	"time"
@@ -11,22 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // The reasons why a log of some name cannot be created.
 var (
 	// ErrBeingDeleted passes by itself, when the background work on the earlier log has ended.
-	ErrBeingDeleted = clientErrorf(kerr.KafkaStorageError, "an earlier log of the partition is still being deleted or set aside")
-	errClosed       = clientErrorf(kerr.KafkaStorageError, "storage is closed")
-	errBeingCreated = clientErrorf(kerr.KafkaStorageError, "a log of the partition is being created")
-	errMoveInDoubt  = clientErrorf(kerr.KafkaStorageError, "the partition's log was being moved to or from a directory that cannot be used")
+	ErrBeingDeleted = protocol.Errorf(kerr.KafkaStorageError, "an earlier log of the partition is still being deleted or set aside")
+	errBeingCreated = protocol.Errorf(kerr.KafkaStorageError, "a log of the partition is being created")
+	errMoveInDoubt  = protocol.Errorf(kerr.KafkaStorageError, "the partition's log was being moved to or from a directory that cannot be used")
 )
 
 func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 	l := &Log{
 		env: env{
-			fs: m.retryingFS, files: m.files, cache: m.cache, log: m.opts.Log, now: m.opts.Now, inflater: m.inflater, stopped: &m.background.stopped,
+			fs: m.retryingFS, files: m.files, cache: m.cache, indexes: m.indexes, log: m.opts.Log, now: m.opts.Now, inflater: m.inflater, stopped: &m.background.stopped,
 			thresholds:         m.opts.thresholds,
 			nudge:              m.background.nudge,
 			remove:             func(name string, at time.Time) { m.removeLater(d, name, at) },
@@ -65,7 +66,7 @@ func (l *Log) readID() error {
 	var corrupt *CorruptError
 	if errors.As(err, &corrupt) {
 		l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("cannot read the topic id")
-	} else if err != nil && !errors.Is(err, errNotExist) {
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("topic id of %s: %w", l.tp, err)
 	}
 	return nil
@@ -241,7 +242,7 @@ func (l *Log) adopt(id TopicID, cfg LogConfig) error {
 			return l.dir.fail(err)
 		}
 	default:
-		return clientErrorf(kerr.InconsistentTopicID, "log %s has topic id %s, not %s", l.tp, known, id)
+		return protocol.Errorf(kerr.InconsistentTopicID, "log %s has topic id %s, not %s", l.tp, known, id)
 	}
 	l.SetConfig(cfg)
 	return nil
@@ -311,7 +312,7 @@ func (m *Manager) renameOut(l *Log, suffix string, seq int64, renamed func(l *Lo
 	}
 	to := m.outName(l, suffix, seq)
 	if err := m.opts.FS.Rename(l.path, to); err != nil {
-		if l.openFilesBlockRenames && !errors.Is(err, errNotExist) {
+		if l.openFilesBlockRenames && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %w", errRenameBlocked, err)
 		}
 		return l.dir.fail(err)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
@@ -22,7 +24,7 @@ func (l *Log) SetLogStartOffset(off int64) error {
 		return err
 	}
 	if hw := l.hw.Load(); off > hw {
-		return clientErrorf(kerr.OffsetOutOfRange, "log start %d above the high watermark %d", off, hw)
+		return protocol.Errorf(kerr.OffsetOutOfRange, "log start %d above the high watermark %d", off, hw)
 	}
 	l.noteStart(max(off, l.start.Load()))
 	l.mu.Lock()
@@ -82,13 +84,16 @@ func (l *Log) needsNote(start int64) bool {
 // noteStart lets a log start survive the end of the process. Under housekeepingMu.
 func (l *Log) noteStart(start int64) {
 	if l.needsNote(start) {
-		l.dir.startNotes.note(l, startNote{l.noteKey(), l.EpochAt(start - 1), start, l.dir.startNotes.boot, !l.cfg.Load().WriteCaching})
+		l.dir.startNotes.note(purgedLog{l}, startNote{
+			noteKey: l.noteKey(), epoch: l.EpochAt(start - 1), start: start, boot: l.dir.startNotes.boot, survivesReboot: !l.cfg.Load().WriteCaching,
+		})
 	}
 }
 
 // noteStartAgain makes up for a note that found no space.
 func (l *Log) noteStartAgain() {
-	if start := l.start.Load(); !l.needsNote(start) || l.dir.startNotes.has(l, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
+	start := l.start.Load()
+	if !l.needsNote(start) || l.dir.startNotes.has(l.noteKey(), purgedLog{l}, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
 		return
 	}
 	l.housekeepingMu.Lock()
@@ -98,7 +103,23 @@ func (l *Log) noteStartAgain() {
 	}
 }
 
-func (l *Log) noteKey() noteKey { return noteKey{l.ID(), l.tp.Partition} }
+// purgedLog implements notedLog.
+type purgedLog struct{ *Log }
+
+func (l purgedLog) HasFilesBelow(start int64) bool {
+	return !l.removed.Load() && l.hasFilesBelow(start)
+}
+
+// resumeStartNotes gives the notes that a crash has left to the logs that were loaded.
+func (d *logDir) resumeStartNotes(slots []startNote, logs []*Log) {
+	loaded := map[noteKey]notedLog{}
+	for _, l := range logs {
+		loaded[l.noteKey()] = purgedLog{l}
+	}
+	d.startNotes.resume(slots, loaded, len(d.unmounted) > 0)
+}
+
+func (l *Log) noteKey() noteKey { return noteKey{topic: l.ID(), partition: l.tp.Partition} }
 
 // raiseStart moves the log start up. Under mu.
 func (l *Log) raiseStart(off int64) {

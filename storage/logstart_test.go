@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"math"
 	"slices"
 	"strings"
@@ -69,7 +70,7 @@ func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
 }
 
 func TestShortWriteOfANoteLeavesTheOldOrTheRequestedLogStart(t *testing.T) {
-	const requested, withChecksum = 5, startNoteLength + 4
+	const requested, withChecksum = 5, 40
 	for written := range startSlotSize {
 		r := committedRig(t)
 		must(t, r.l.SetLogStartOffset(2))
@@ -94,9 +95,9 @@ func TestOutdatedNoteOfALogStartHidesNothing(t *testing.T) {
 	} {
 		r := committedRig(t)
 		end := r.l.LogEndOffset()
-		note := startNote{r.l.noteKey(), r.l.EpochAt(end - 1), end, machineBoot(), false}
+		note := startNote{noteKey: r.l.noteKey(), epoch: r.l.EpochAt(end - 1), start: end, boot: r.l.dir.startNotes.boot}
 		change(&note)
-		r.l.dir.startNotes.note(r.l, note)
+		r.l.dir.startNotes.note(purgedLog{r.l}, note)
 		disk := r.mem.KillClone()
 		must(t, r.open(disk))
 		if start := r.l.LogStartOffset(); start != 0 {
@@ -174,13 +175,14 @@ func TestCheckpointMakesUpForAMissingNote(t *testing.T) {
 	r := committedRig(t)
 	r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
 	must(t, r.l.SetLogStartOffset(5))
-	if r.l.dir.startNotes.has(r.l, 5) {
+	if r.l.dir.startNotes.has(r.l.noteKey(), purgedLog{r.l}, 5) {
 		t.Fatal("the note was written")
 	}
 	must(t, r.m.CheckpointLogStarts())
 	data, err := readFile(r.mem.CrashClone(1), "data/"+startNotesFile, smallFileLimit)
 	must(t, err)
-	if got, want := parseStartNotes(data), (startNote{r.l.noteKey(), r.l.EpochAt(4), 5, machineBoot(), true}); !slices.Equal(got, []startNote{want}) {
+	want := startNote{noteKey: r.l.noteKey(), epoch: r.l.EpochAt(4), start: 5, boot: r.l.dir.startNotes.boot, survivesReboot: true}
+	if got := parseStartNotes(data); !slices.Equal(got, []startNote{want}) {
 		t.Errorf("the notes are %v, want %v", got, want)
 	}
 }
@@ -189,7 +191,7 @@ func TestCleanShutdownLeavesLogStartsToTheCheckpoint(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.l.SetLogStartOffset(5))
 	must(t, r.m.Close(t.Context()))
-	if _, err := r.mem.Stat("data/" + startNotesFile); !errors.Is(err, errNotExist) {
+	if _, err := r.mem.Stat("data/" + startNotesFile); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the notes are left: %v", err)
 	}
 	must(t, r.open(r.mem.CrashClone(1)))
@@ -212,13 +214,13 @@ func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
 	}
 	r.faulty.SetRule(nil)
 	must(t, r.l.TruncateTo(0))
-	if r.l.dir.startNotes.has(r.l, 5) {
+	if r.l.dir.startNotes.has(r.l.noteKey(), purgedLog{r.l}, 5) {
 		t.Error("the note is still there")
 	}
 }
 
 func FuzzStartNotes(f *testing.F) {
-	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{TopicID{9}, 3}, 7, 100, 5, true}.encode(), []byte("torn")))
+	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{topic: TopicID{9}, partition: 3}, 7, 100, 5, true}.encode(), []byte("torn")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, n := range parseStartNotes(data) {
 			if again := parseStartNotes(n.encode()); n.start < 0 || !slices.Equal(again, []startNote{n}) {

@@ -38,7 +38,7 @@ func (l *Log) lookUp(search func() (TimestampOffset, bool, error)) (TimestampOff
 // lookupError tells corrupt records from a failing disk, and both from a log that was deleted.
 func (l *Log) lookupError(err error) error {
 	if errors.Is(err, errGone) {
-		return clientErrorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
 	}
 	if protocol.Code(err) > 0 {
 		return err
@@ -108,7 +108,7 @@ func scanTime(l *Log, h *handle, s *segment, pos, ts, start, upTo int64) (found 
 		if err != nil {
 			return err
 		}
-		found, ok, err = l.inflater.firstRecord(whole, func(offset, recordTs int64) bool {
+		found, ok, err = l.firstRecord(whole, func(offset, recordTs int64) bool {
 			return recordTs >= ts && offset >= start
 		})
 		if isUnreadable(err) {
@@ -142,7 +142,7 @@ func (l *Log) segmentLimit(s *segment) int64 {
 // FirstRecord returns the first record of a batch from elsewhere for which match says yes, within the limits on memory that the
 // log's own batches have. As in the log, a batch that nobody can read has no records.
 func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (TimestampOffset, bool, error) {
-	first, found, err := l.inflater.firstRecord(b, match)
+	first, found, err := l.firstRecord(b, match)
 	if isUnreadable(err) {
 		return TimestampOffset{}, false, nil
 	}
@@ -150,8 +150,8 @@ func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (
 }
 
 // firstRecord returns the first record of a batch for which match says yes. It unpacks the batch no further than that.
-func (in *inflater) firstRecord(b protocol.Batch, match func(offset, ts int64) bool) (first TimestampOffset, found bool, err error) {
-	_, err = in.walk(b, decompressLimit, decompressLimit, func(r *protocol.RecordStream) error {
+func (l *Log) firstRecord(b protocol.Batch, match func(offset, ts int64) bool) (first TimestampOffset, found bool, err error) {
+	_, err = l.inflater.walk(b, decompressLimit, decompressLimit, func(r *protocol.RecordStream) error {
 		for rec, ok := r.Next(); ok; rec, ok = r.Next() {
 			offset, ts := b.BaseOffset()+int64(rec.OffsetDelta), b.BaseTimestamp()+rec.TimestampDelta
 			if b.LogAppendTime() {
@@ -238,7 +238,7 @@ func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int6
 				return err
 			}
 			latest = -1
-			_, _, err = l.inflater.firstRecord(whole, func(off, recordTs int64) bool {
+			_, _, err = l.firstRecord(whole, func(off, recordTs int64) bool {
 				if off >= start {
 					latest = max(latest, recordTs)
 				}

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/diskwatch"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/pace"
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -31,6 +32,7 @@ type Manager struct {
 	volatile    bool // see env.volatile
 	dirs        []*logDir
 	cache       *segmentCache
+	indexes     *indexEnv
 	inflater    *inflater
 	brokerEpoch atomic.Int64
 	// producerExpirationMs is producer.id.expiration.ms.
@@ -85,23 +87,25 @@ func Open(opts Options) (*Manager, error) {
 	}
 	_, m.volatile = opts.FS.(vfs.Volatile)
 	m.SetSpaceLimits(opts.Space)
-	watched := &spaceFS{FS: opts.FS}
+	var spaces []*dirSpace
 	for _, dir := range opts.Dirs {
-		watched.dirs = append(watched.dirs, newDirSpace(m, opts.FS, dir))
+		spaces = append(spaces, newDirSpace(dir, spaceOptions{
+			fs: opts.FS, nodeID: opts.NodeID, limits: &m.spaceLimits, running: &m.started, log: opts.Log, now: opts.Now,
+		}))
 	}
-	m.files = vfs.Bounded(watched, opts.Dirs)
+	m.files = vfs.Bounded(watchFS(opts.FS, spaces), opts.Dirs)
 	m.retryingFS = vfs.NewPatient(m.files)
 	m.opts.FS = m.retryingFS
 	m.movePace = newDiskPacer()
 	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen())}
+	m.indexes = &indexEnv{fs: m.retryingFS, files: m.files, keptEntries: opts.thresholds.keptEntries, blockEntries: opts.thresholds.blockEntries}
 	m.brokerEpoch.Store(opts.BrokerEpoch)
 	m.producerExpirationMs.Store(opts.ProducerIDExpirationMs)
 	m.background.init()
-	m.cleaner = newCleaner(m, opts.Cleaner)
 	if len(opts.Dirs) == 0 {
 		return nil, errors.New("storage: no log directory")
 	}
-	if err := m.openDirs(watched.dirs); err != nil {
+	if err := m.openDirs(spaces); err != nil {
 		m.unlock()
 		for _, lock := range opts.Locks {
 			lock.Close()
@@ -111,6 +115,7 @@ func Open(opts Options) (*Manager, error) {
 	for _, d := range m.dirs {
 		m.watchSpace(d, opts.Now())
 	}
+	m.cleaner = m.newCleaner()
 	m.keepPreviousReleaseOutOfAll()
 	m.scheduleTasks(opts.Now())
 	m.noteMissing()
@@ -129,17 +134,15 @@ func (m *Manager) openDirs(spaces []*dirSpace) error {
 		return err
 	}
 	for i, name := range m.opts.Dirs {
-		d, err := openDir(&m.opts, name, spaces[i])
+		d, err := m.openDir(name, spaces[i])
 		var fatal *fatalError
 		if errors.As(err, &fatal) || errors.Is(err, vfs.ErrLocked) {
 			return err
 		}
 		if err != nil {
-			d = &logDir{fs: m.opts.FS, path: name, space: spaces[i], onFail: m.opts.OnDirFailure, epoch: -1, watch: diskwatch.New()}
+			d = m.newDir(name, spaces[i])
 			_ = d.fail(err) // told below
 		}
-		d.journal = m.newJournal(d)
-		d.syncer, d.writingBack = newSyncer(d, d.journal), make(chan struct{}, 1)
 		m.dirs = append(m.dirs, d)
 	}
 	m.noteSiblings()
@@ -238,13 +241,13 @@ func (m *Manager) readCheckpoints(d *logDir) {
 		}
 		d.written[file] = offsets
 	}
-	d.journal.findMark(d.written[recoveryPointFile])
+	d.journal.findMark(d.written[recoveryPointFile], d.clean)
 }
 
 // loadDir loads the logs that were found in a directory, several at a time.
 func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 	ckpt := maps.Clone(d.written)
-	slots, err := d.startNotes.open(m.files)
+	slots, err := d.startNotes.open(d.clean)
 	if err != nil {
 		m.opts.Log.Warn().Err(err).Msg("cannot read the latest log starts; deleted records may be readable again")
 	}
@@ -303,7 +306,7 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		err := l.load(loadState{
 			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
 			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
-			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journalEnd: journaled.endOf(l),
+			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journalEnd: journaled.endOf(l.noteKey()),
 		})
 		if errors.Is(err, errNoLog) {
 			m.passOver(l)
@@ -320,13 +323,13 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 	if err != nil {
 		return err
 	}
-	if err := d.journal.replay(journaled, load); err != nil {
+	if err := d.replayJournal(journaled, load); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(load, func(l *Log) bool { return l.shortened }) {
 		m.shortened.Store(true)
 	}
-	d.startNotes.resume(slots, load)
+	d.resumeStartNotes(slots, load)
 	if len(load) > 0 {
 		m.opts.Log.Info().Str("dir", d.path).Int("logs", len(load)).Bool("clean", d.clean).
 			Dur("took", m.opts.Now().Sub(started)).Msg("loaded logs")
@@ -433,8 +436,8 @@ func (m *Manager) Dirs() []DirInfo {
 	for _, d := range m.dirs {
 		info := DirInfo{Path: d.path, ID: d.id, Err: d.err(), TotalBytes: -1, UsableBytes: -1, Strays: d.strayCount.usage(), Space: m.Space(d.path)}
 		if info.Err == nil {
-			d.watch.Try(diskwatch.Usage, func(*diskwatch.Call) { d.space.usage.Store(new(d.askUsage())) })
-			if u := d.space.usage.Load(); u != nil && u.err == nil {
+			d.watch.Try(diskwatch.Usage, func(*diskwatch.Call) { d.usage.Store(new(d.askUsage())) })
+			if u := d.usage.Load(); u != nil && u.err == nil {
 				info.TotalBytes, info.UsableBytes = u.total, u.usable
 			}
 		}
@@ -457,7 +460,7 @@ func (m *Manager) DirErr(dir string) error {
 	if d := m.dirAt(dir); d != nil {
 		return d.err()
 	}
-	return clientErrorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
+	return protocol.Errorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
 }
 
 func (m *Manager) dirAt(dir string) *logDir {
@@ -475,4 +478,9 @@ func (m *Manager) FoldsNames() bool {
 		_, err := d.fs.Stat(path.Join(d.path, strings.ToUpper(metaPropertiesFile)))
 		return err == nil
 	})
+}
+
+// newDiskPacer bounds the average over a second of the bytes that background work reads or writes.
+func newDiskPacer() *pace.Pacer {
+	return pace.New(pace.Options{Allowance: time.Second, ForgetIdle: true})
 }

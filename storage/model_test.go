@@ -359,8 +359,9 @@ func newRig(seed uint64) *rig {
 func tinyThresholds(seed uint64) thresholds {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	return thresholds{
-		keptEntries: 1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3),
-		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200), journalFileBytes: (2 + rng.Int64N(6)) * journalPage,
+		cleanedSegmentBytes: math.MaxInt32,
+		keptEntries:         1 + rng.IntN(2), spillEntries: 1 + rng.IntN(3), blockEntries: 1 + rng.IntN(3),
+		snapshotBytes: 100 + rng.Int64N(1500), leastTailBytes: 1 + rng.Int64N(200), journalFileBytes: (2 + rng.Int64N(6)) * vfs.Page,
 		journaledTail: 100 << rng.IntN(10), replayedAtOnce: 1,
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -85,12 +86,8 @@ type moveMark struct {
 	Directory string `json:"directory"`
 }
 
-const (
-	movedToFile   = "moved-to"
-	movedFromFile = "moved-from"
-	// automaticPrefix begins the unique part of the name of an automatic move's copy. Unlike a file, the name cannot be lost in a crash.
-	automaticPrefix = ".0000000000000000"
-)
+// automaticPrefix begins the unique part of the name of an automatic move's copy. Unlike a file, the name cannot be lost in a crash.
+const automaticPrefix = ".0000000000000000"
 
 // BeginMove makes room for a copy of a log in another directory. There is one move of a log at a time.
 func (m *Manager) BeginMove(l *Log, dir string) (*Move, error) { return m.beginMove(l, dir, false) }
@@ -107,7 +104,7 @@ func (l *Log) PlacedByOperator() bool { return l.placed }
 func (m *Manager) beginMove(l *Log, dir string, automatic bool) (*Move, error) {
 	d := m.dirAt(dir)
 	if d == nil {
-		return nil, clientErrorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
+		return nil, protocol.Errorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
 	}
 	if err := d.err(); err != nil {
 		return nil, err
@@ -130,7 +127,7 @@ func (m *Manager) beginMove(l *Log, dir string, automatic bool) (*Move, error) {
 	if err != nil {
 		mv.leave()
 		if vfs.NoSpace(err) {
-			return nil, clientErrorf(kerr.KafkaStorageError, "%v", err)
+			return nil, protocol.Errorf(kerr.KafkaStorageError, "%v", err)
 		}
 		return nil, d.failOpen(err)
 	}
@@ -149,7 +146,7 @@ func (m *Manager) enterMove(mv *Move) (unique string, err error) {
 	defer m.mu.Unlock()
 	tp := mv.log.tp
 	if m.closed || m.logs[tp] != mv.log || m.moves[tp] != nil || mv.log.dir == mv.to {
-		return "", clientErrorf(kerr.KafkaStorageError, "log %s cannot be moved to %s now", tp, mv.to.path)
+		return "", protocol.Errorf(kerr.KafkaStorageError, "log %s cannot be moved to %s now", tp, mv.to.path)
 	}
 	m.moves[tp] = mv
 	delete(m.preferred, tp) // it is heeded

@@ -612,7 +612,7 @@ func TestSlicesOutliveAMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		if e.Dir && e.Name != formerJournalFiles[0] {
+		if e.Dir && e.Name != "gregor.journal.0" {
 			t.Errorf("%s is left", e.Name)
 		}
 	}

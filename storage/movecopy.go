@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -134,7 +135,7 @@ func (mv *Move) remove(c *copiedSegment) error {
 func (mv *Move) removeFile(name string) error {
 	mv.made.dirUnsynced = true
 	err := mv.to.fs.Remove(path.Join(mv.made.path, name))
-	if errors.Is(err, errNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return target(err)
@@ -417,7 +418,7 @@ func (mv *Move) listSnapshots() (map[int64]bool, error) {
 func (mv *Move) readSnapshot(off int64) ([]byte, error) {
 	data, err := readFile(mv.log.fs, path.Join(mv.log.path, fileName(off, snapshotSuffix)), 1<<31)
 	switch {
-	case errors.Is(err, errNotExist):
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
 		return nil, mv.source(err)
@@ -454,7 +455,7 @@ func (mv *Move) ready() error {
 			return err
 		}
 		// What the move that brought the log here left must not speak against it, should this one fail.
-		if err := n.fs.Remove(path.Join(mv.log.path, movedFromFile)); err != nil && !errors.Is(err, errNotExist) {
+		if err := n.fs.Remove(path.Join(mv.log.path, movedFromFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return mv.source(err)
 		}
 		mv.marking = true

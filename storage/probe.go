@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 const probeFile = ".probe"
@@ -16,7 +17,7 @@ const probeFile = ".probe"
 func (m *Manager) Probe(dir string) error {
 	d := m.dirAt(dir)
 	if d == nil {
-		return clientErrorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
+		return protocol.Errorf(kerr.LogDirNotFound, "%s is not among the log directories", dir)
 	}
 	if err := d.err(); err != nil {
 		return err

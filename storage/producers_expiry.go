@@ -46,7 +46,7 @@ func (l *Log) expireProducers(now time.Time, expirationMs int64) (expired, kept 
 		expired = l.producers.expire(now, expirationMs)
 		l.publishProducers()
 	}
-	return expired, len(l.producers.byID)
+	return expired, l.producers.count()
 }
 
 func (l *Log) snapshotAfterExpiry() error {

@@ -1,6 +1,10 @@
 package storage
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
+)
 
 // ProducerGate watches the memory that producer state takes. Logs call it under their locks, so it must not block.
 type ProducerGate interface {
@@ -12,10 +16,10 @@ type ProducerGate interface {
 }
 
 // ErrNoMemoryForProducer rejects a batch that the ProducerGate has not admitted. With this code, clients keep the batch and retry.
-var ErrNoMemoryForProducer = clientErrorf(kerr.NotEnoughReplicas,
+var ErrNoMemoryForProducer = protocol.Errorf(kerr.NotEnoughReplicas,
 	"a broker has no memory for more producers of this topic; reuse producers, and run gregor doctor")
 
 // admitsProducer always admits a known producer. Under mu.
 func (l *Log) admitsProducer(id int64) bool {
-	return l.producerGate == nil || l.producers.byID[id] != nil || l.producerGate.AdmitsProducer(l.tp)
+	return l.producerGate == nil || l.producers.knows(id) || l.producerGate.AdmitsProducer(l.tp)
 }

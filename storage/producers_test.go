@@ -106,11 +106,11 @@ func TestGuardOutlastsAShortExpiration(t *testing.T) {
 	_, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
 	guard := l.StartVerification(7, 0, 0, true)
 	l.expireProducers(time.Now().Add(time.Minute), time.Second.Milliseconds())
-	if err := l.producers.checkGuard(7, 0, guard); err != nil {
+	if err := l.CheckTransactional(7, 0, guard, true); err != nil {
 		t.Errorf("after a minute: %v", err)
 	}
 	l.expireProducers(time.Now().Add(2*time.Hour), time.Second.Milliseconds())
-	if l.producers.checkGuard(7, 0, guard) == nil {
+	if l.CheckTransactional(7, 0, guard, true) == nil {
 		t.Error("a guard that no write has used is kept for ever")
 	}
 }

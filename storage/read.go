@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/protocol"
 )
 
 // Read returns batches, starting with the one that holds offset. It returns at most maxBytes, but
@@ -29,7 +31,7 @@ func (l *Log) ReadOnDisk(offset int64, maxBytes int, upTo int64) (Slice, error) 
 	s, err := l.readFrom((*Log).firstOnDisk, offset, maxBytes, upTo, true)
 	if first := l.firstOnDisk(); err == nil && offset < first { // the read may have continued with a later segment
 		s.Release()
-		return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "the segments below offset %d were deleted", first)
+		return Slice{}, protocol.Errorf(kerr.OffsetOutOfRange, "the segments below offset %d were deleted", first)
 	}
 	return s, err
 }
@@ -43,7 +45,7 @@ func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo 
 	}
 	start, end := first(l), l.LogEndOffset()
 	if offset < start || offset > end {
-		return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
+		return Slice{}, protocol.Errorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
 	}
 	for offset < min(upTo, end) {
 		if maxBytes <= 0 && !minOneBatch {
@@ -57,7 +59,7 @@ func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo 
 			// The segment was removed between finding and opening it. The log may have lost the
 			// offset with it.
 			if start, end = first(l), l.LogEndOffset(); offset < start {
-				return Slice{}, clientErrorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
+				return Slice{}, protocol.Errorf(kerr.OffsetOutOfRange, "offset %d is not in [%d, %d]", offset, start, end)
 			}
 			continue
 		}
@@ -75,14 +77,14 @@ func (l *Log) readError(err error) error {
 		return l.dir.failOpen(err)
 	}
 	l.log.Error().Err(err).Stringer("log", l.tp).Msg("cannot read a damaged segment")
-	return clientErrorf(kerr.CorruptMessage, "%v", err)
+	return protocol.Errorf(kerr.CorruptMessage, "%v", err)
 }
 
 // stillThere is called when a segment is gone. If the log is gone too, there is no need to look for
 // another segment.
 func (l *Log) stillThere() error {
 	if l.removed.Load() {
-		return clientErrorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
 	}
 	return l.inService()
 }

@@ -173,6 +173,6 @@ func (s *Slice) HasRecord(at, size int, from, to int64) bool {
 	if s.log == nil || s.Fill(whole, at) != nil {
 		return true
 	}
-	first, found, err := s.log.inflater.firstRecord(whole, func(offset, _ int64) bool { return offset >= from })
+	first, found, err := s.log.firstRecord(whole, func(offset, _ int64) bool { return offset >= from })
 	return err != nil || found && first.Offset <= to
 }

@@ -77,7 +77,8 @@ func (l *Log) startAtSnapshot(segs []*segment, files []vfs.Info, recoveryPoint i
 func (l *Log) unreadCopy(s *segment) *segment {
 	c := newSegment(l, s.base)
 	c.size.Store(s.size.Load())
-	c.created, c.txns.lost = s.created, !s.txns.known()
+	c.created = s.created
+	c.txns.setLost(!s.txns.known())
 	return c
 }
 

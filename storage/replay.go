@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -17,7 +18,7 @@ func (l *Log) readEpochs() bool {
 		l.epochs.entries, err = parseEpochs(name, data)
 		l.epochs.inFile, l.epochs.same = len(l.epochs.entries), len(l.epochs.entries)
 	}
-	if err != nil && !errors.Is(err, errNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("cannot read the leader epochs, rebuilding them")
 		l.epochs.lost()
 	}
@@ -78,20 +79,15 @@ func (l *Log) replay(ps *producers, end int64, onAbort func(*segment, abortedTxn
 // that was open there, or cleared their transactional flag, and then removed its marker, so that nothing in the log would end the transaction.
 func (l *Log) closeCompactedTxns(ps *producers, at int64) error {
 	// A start knows only the cleaner's checkpoint and the compaction state, and not yet the topic's policy.
-	if len(ps.open) == 0 || !l.cfg.Load().Compact && l.cleaned.Load() <= ps.open[0].firstOffset && !l.hasBasisAbove(ps.open[0].firstOffset) {
+	first := ps.firstOpen()
+	if first < 0 || !l.cfg.Load().Compact && l.cleaned.Load() <= first && !l.hasBasisAbove(first) {
 		return nil
 	}
 	left := newProducers()
-	if err := l.replayRange(left, ps.open[0].firstOffset, at, nil); err != nil {
+	if err := l.replayRange(left, first, at, nil); err != nil {
 		return err
 	}
-	start := (*l.segs.Load())[0].base
-	for _, t := range slices.Clone(ps.open) {
-		if p := left.byID[t.producerID]; t.firstOffset >= start && (p == nil || p.txnFirst() < 0) {
-			ps.byID[t.producerID].setTxnFirst(-1)
-			ps.removeOpen(t)
-		}
-	}
+	ps.closeCompacted(left, (*l.segs.Load())[0].base)
 	return nil
 }
 
@@ -198,7 +194,7 @@ func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort 
 		done, ended := ps.apply(b)
 		ps.passWatermark(l.hw.Load())
 		if ended && done.aborted && onAbort != nil {
-			onAbort(s, abortedTxn{done.producerID, done.firstOffset, done.lastOffset, ps.stableAfter(done)})
+			onAbort(s, abortedEntry(ps, done))
 		}
 	}
 	return nil

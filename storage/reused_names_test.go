@@ -146,7 +146,7 @@ func TestLogThatWasInServiceLastBeatsThatOfADeletedTopic(t *testing.T) {
 		s.restart()
 		if !linked {
 			_ = s.dirs[0].fail(syscall.EIO)
-			must(t, errors.Join(s.DeleteLog(siteLog), s.dirs[1].writeStamp(func(s *Stamp) { s.MetadataWrite++ })))
+			must(t, errors.Join(s.DeleteLog(siteLog), s.dirs[1].stamp.write(func(s *Stamp) { s.MetadataWrite++ })))
 		}
 		_, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
 		must(t, err)

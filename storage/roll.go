@@ -107,7 +107,7 @@ func (l *Log) roll(end int64, now time.Time) {
 	l.spare = nil
 
 	l.out.release()
-	s.h.refs.Add(1)
+	s.h.retain()
 	l.out = s.h
 
 	old.sealed.Store(true)

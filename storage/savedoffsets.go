@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -14,8 +15,6 @@ import (
 // The checkpoints of a log directory know its logs only by name, and only while they are in service there. So a log also has its
 // offsets in a file of its own directory, which goes with the log when it becomes a stray or an operator moves it. The file is
 // written at a clean shutdown and for a stray. It may be missing or old, but it stays true, because a truncation lowers it first.
-
-const savedOffsetsFile = "gregor.offsets"
 
 // savedOffsets is the contents of savedOffsetsFile.
 type savedOffsets struct {
@@ -88,7 +87,7 @@ func (o savedOffsets) write(fsys vfs.FS, dir string) error {
 		return nil
 	}
 	name := path.Join(dir, savedOffsetsFile)
-	if err := fsys.Remove(name); err != nil && !errors.Is(err, errNotExist) { // a backup of hard links keeps the old file
+	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // a backup of hard links keeps the old file
 		return err
 	}
 	f, err := fsys.Create(name)
@@ -144,7 +143,7 @@ func (d *logDir) warnOfUnsavedOffsets(log zerolog.Logger, tp TopicPartition, err
 	if err == nil {
 		return
 	}
-	if !errors.Is(err, errNotExist) {
+	if !errors.Is(err, fs.ErrNotExist) {
 		err = d.failOpen(err)
 	}
 	log.Warn().Err(err).Stringer("log", tp).

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -88,7 +89,7 @@ func TestStrayOutlastsAPowerCut(t *testing.T) {
 		r.m.takingOut.Wait()
 		must(t, r.m.SyncStrays())
 		for seed := range uint64(20) {
-			if _, err := r.mem.CrashClone(seed).Stat(r.l.path); !errors.Is(err, errNotExist) {
+			if _, err := r.mem.CrashClone(seed).Stat(r.l.path); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("seed %d: the log is back: %v", seed, err)
 			}
 		}

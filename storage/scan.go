@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 
@@ -34,6 +35,9 @@ func (r *headerReader) free() {
 	r.file = nil
 	headerReaders.Put(r)
 }
+
+// readSingleHeaders is for a reader that does not walk, and so gains nothing from a window.
+func (r *headerReader) readSingleHeaders() { r.window = protocol.BatchHeaderLen }
 
 // headerWindow is a little more than the default index interval, so that most searches need one read.
 const headerWindow = 8 << 10
@@ -175,4 +179,20 @@ func batchSize(file vfs.File, pos, limit int64) (int64, error) {
 	defer r.free()
 	_, size, err := r.storedHeader(pos)
 	return size, err
+}
+
+// endOffset is the offset after the last of the batches from pos up to limit, in a segment with that base offset. These must be whole.
+func endOffset(f vfs.File, pos, limit, base int64) (int64, error) {
+	end, at := base, pos
+	err := eachHeader(f, pos, limit, func(b protocol.Batch, p int64) error {
+		if b.BaseOffset() < end {
+			return &CorruptError{File: f.Name(), Pos: p, Reason: fmt.Sprintf("offset %d after %d", b.BaseOffset(), end)}
+		}
+		end, at = b.LastOffset()+1, p
+		return nil
+	})
+	if errors.Is(err, io.EOF) {
+		err = &CorruptError{File: f.Name(), Pos: at, Reason: "a batch is cut short"}
+	}
+	return end, err
 }

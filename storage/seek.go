@@ -138,7 +138,7 @@ func (s *segment) seekTime(r *headerReader, ts, end int64) (pos int64, err error
 func (s *segment) boundaryNear(file vfs.File, start, end, limit int64) (e entry, err error) {
 	r := newHeaderReader(file, limit)
 	defer r.free()
-	r.window = protocol.BatchHeaderLen
+	r.readSingleHeaders()
 	err = s.withIndexes(func() error {
 		at, err := s.offsets.search(byValue, end)
 		if err != nil {
@@ -147,7 +147,7 @@ func (s *segment) boundaryNear(file vfs.File, start, end, limit int64) (e entry,
 		if e = at.floor; e.value <= start {
 			e = at.next
 		}
-		if max(at.count-1, 0)*offsetEntrySize >= s.offsets.state().ownFrom {
+		if s.offsets.wasComputed(max(at.count-1, 0)) {
 			return nil // saves a read near the end of the log
 		}
 		return s.checkEntry(r, e)

@@ -114,9 +114,9 @@ type metaTimestamp struct {
 
 func newSegment(l *Log, base int64) *segment {
 	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, log: &l.log, anyRebuilt: &l.indexRebuilt, firstBatchTs: -1, age: &segmentAge{}}
-	s.offsets = newIndex(l, s.name(offsetsSuffix), offsetEntrySize)
-	s.times = newIndex(l, s.name(timesSuffix), timeEntrySize)
-	s.txns = newTxnIndex(l, s.name(txnSuffix))
+	s.offsets = newOffsetIndex(l.indexes, s.name(offsetsSuffix))
+	s.times = newTimeIndex(l.indexes, s.name(timesSuffix))
+	s.txns = newTxnIndex(l.indexes, s.name(txnSuffix))
 	return s
 }
 
@@ -156,7 +156,7 @@ func (s *segment) acquire() (*handle, error) {
 		s.h = newHandle(f)
 	}
 	h := s.h
-	h.refs.Add(1)
+	h.retain()
 	s.mu.Unlock()
 	return h, nil
 }
@@ -171,7 +171,7 @@ func (s *segment) borrow() (*handle, error) {
 	case s.gone:
 		return nil, errGone
 	case s.h != nil:
-		s.h.refs.Add(1)
+		s.h.retain()
 		return s.h, nil
 	}
 	f, err := s.fs.Open(s.name(logSuffix))

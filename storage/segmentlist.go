@@ -2,13 +2,9 @@ package storage
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"io"
 	"path"
 	"slices"
 
-	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -93,7 +89,6 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 			s := newSegment(l, base)
 			s.size.Store(f.Size)
 			s.created = f.ModTime
-			s.txns.lost = f.Size > 0
 			segs = append(segs, s)
 			bases[base] = true
 		}
@@ -113,7 +108,7 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 		}
 	}
 	for _, s := range segs {
-		s.txns.lost = s.txns.lost && !there[fileName(s.base, offsetsSuffix)] && !there[fileName(s.base, txnSuffix)]
+		s.txns.setLost(s.size.Load() > 0 && !there[fileName(s.base, offsetsSuffix)] && !there[fileName(s.base, txnSuffix)])
 	}
 	return segs, nil
 }
@@ -130,31 +125,6 @@ func lastSnapshotIn(files []vfs.Info) int64 {
 	return noSnapshot
 }
 
-// lastOffsetFromIndex finds the offset after the segment's last batch by reading from its last index entry on, or from its
-// first batch if there is no good entry.
-func (s *segment) lastOffsetFromIndex() (int64, error) {
-	size := s.size.Load()
-	if size == 0 {
-		return s.base, nil
-	}
-	f, err := s.fs.Open(s.name(logSuffix))
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	last, err := s.offsets.last()
-	var corrupt *CorruptError
-	if err != nil && !errors.As(err, &corrupt) {
-		return 0, err
-	}
-	if last != noEntry && last.value < size {
-		if end, err := s.lastOffset(f, last.value); !errors.As(err, &corrupt) {
-			return end, err
-		}
-	}
-	return s.lastOffset(f, 0)
-}
-
 // isIndexedBeyond says whether the last segment's indexes know records at or behind the log's end, as in a log that has lost its end, or in a
 // backup of hard links. It reads the time index only of a log that was moved. An index that cannot be read is rebuilt at its first use.
 func (s *segment) isIndexedBeyond(end int64, files []vfs.Info, moved bool) bool {
@@ -168,20 +138,4 @@ func (s *segment) isIndexedBeyond(end int64, files []vfs.Info, moved bool) bool 
 	}
 	last, _ := s.times.last()
 	return s.base+last.rel >= end
-}
-
-// lastOffset is the offset after the last of the batches from pos on. These must be whole.
-func (s *segment) lastOffset(f vfs.File, pos int64) (int64, error) {
-	end, at := s.base, pos
-	err := eachHeader(f, pos, s.size.Load(), func(b protocol.Batch, p int64) error {
-		if b.BaseOffset() < end {
-			return &CorruptError{File: f.Name(), Pos: p, Reason: fmt.Sprintf("offset %d after %d", b.BaseOffset(), end)}
-		}
-		end, at = b.LastOffset()+1, p
-		return nil
-	})
-	if errors.Is(err, io.EOF) {
-		err = &CorruptError{File: f.Name(), Pos: at, Reason: "a batch is cut short"}
-	}
-	return end, err
 }

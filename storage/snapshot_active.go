@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"time"
@@ -41,7 +42,7 @@ func (l *Log) snapshotAfterAppends() error {
 func (l *Log) hasTailForSnapshot() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.tail.size-l.active.snapshotPos >= l.thresholds.leastTailBytes*int64(1+len(l.producers.byID)/producersPerTail)
+	return l.tail.size-l.active.snapshotPos >= l.thresholds.leastTailBytes*int64(1+l.producers.count()/producersPerTail)
 }
 
 // snapshotActive is snapshotTail for a tail that is worth a snapshot.
@@ -154,7 +155,7 @@ func (l *Log) pruneSnapshots() error {
 		if baseOf(offset) == offset {
 			continue // the log has rolled just there
 		}
-		if err := l.fs.Remove(path.Join(l.path, fileName(offset, snapshotSuffix))); err != nil && !errors.Is(err, errNotExist) {
+		if err := l.fs.Remove(path.Join(l.path, fileName(offset, snapshotSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.dir.failOpen(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"sync"
@@ -79,6 +80,33 @@ type DirSpace struct {
 	Full bool
 }
 
+// nearlyFull says that little more is free than a full directory needs in order to accept records again.
+func (s *DirSpace) nearlyFull() bool { return s.FreeBytes/9 < s.ReserveBytes/4 }
+
+// roomBeforeCleaning returns how many bytes a full directory can take, and still leave the cleaner half of its part of the reserve.
+func (s *DirSpace) roomBeforeCleaning() int64 {
+	return s.FreeBytes - s.ReserveBytes/2 - levelsOf(s.ReserveBytes).copies/2
+}
+
+// aboveLastLevel returns the free bytes without those that are kept for what frees the disk.
+func (s *DirSpace) aboveLastLevel() int64 { return s.FreeBytes - levelsOf(s.ReserveBytes).last }
+
+// cleanerFreeBytes returns how many more bytes of a log the cleaner may write. The cleaner uses the reserve only if the
+// directory is full anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends
+// have stopped.
+func (s *DirSpace) cleanerFreeBytes(internal bool) int64 {
+	switch {
+	case s.ReserveBytes == 0:
+		return math.MaxInt64
+	case !s.Full:
+		// The directory would stay full after the copy is gone. The margin is for the writes since the last measurement.
+		return max(0, s.FreeBytes-s.ReserveBytes-s.ReserveBytes/8)
+	case !internal:
+		return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).copies)
+	}
+	return max(0, s.aboveLastLevel())
+}
+
 // FullError rejects records because a log directory is full. It wraps kerr.KafkaStorageError, which clients retry.
 type FullError struct {
 	Broker int32
@@ -108,34 +136,55 @@ type dirSpace struct {
 	last atomic.Pointer[DirSpace]
 	// unmeasured is how many bytes may be written before the next measurement.
 	unmeasured atomic.Int64
-	// rollBytes is what rolls before markers may still write while the directory is full; see rollsBeforeMarker.
+	// rollBytes is what rolls before markers may still write while the directory is full.
 	rollBytes atomic.Int64
-	// usage is the last response of the disk to Manager.Dirs.
-	usage atomic.Pointer[volumeUsage]
 
 	mu        sync.Mutex // held while the volume is measured or the reserve file changes
 	file      reserveFile
 	fullUntil time.Time
 }
 
-type volumeUsage struct {
-	total, usable int64
-	err           error
+// spaceOptions are the same for all log directories of a broker.
+type spaceOptions struct {
+	fs     vfs.FS
+	nodeID int32
+	limits *atomic.Pointer[SpaceLimits]
+	// running says that the broker has started.
+	running *atomic.Bool
+	log     zerolog.Logger
+	now     func() time.Time
 }
 
-func (d *logDir) askUsage() (u volumeUsage) {
-	u.total, u.usable, u.err = d.fs.Usage(d.path)
-	return u
-}
-
-func newDirSpace(m *Manager, files vfs.FS, dir string) *dirSpace {
+// newDirSpace touches no file. The directory counts as not measured until the first check.
+func newDirSpace(dir string, o spaceOptions) *dirSpace {
 	s := &dirSpace{
-		fs: files, full: FullError{m.opts.NodeID, dir}, limits: &m.spaceLimits, log: m.opts.Log, now: m.opts.Now,
-		file: reserveFile{fs: files, dir: dir, running: &m.started},
+		fs: o.fs, full: FullError{o.nodeID, dir}, limits: o.limits, log: o.log, now: o.now,
+		file: reserveFile{fs: o.fs, dir: dir, running: o.running},
 	}
 	s.last.Store(&DirSpace{})
 	return s
 }
+
+// findReserve notes the reserve file that an earlier process has left. It comes before any other use.
+func (s *dirSpace) findReserve() { s.file.find() }
+
+// measured returns the last measurement, which the caller must not change.
+func (s *dirSpace) measured() *DirSpace { return s.last.Load() }
+
+// onChange has fn told, on a goroutine of its own, when the directory becomes full and when it has space again.
+func (s *dirSpace) onChange(fn func(dir string)) { s.changed.Store(&fn) }
+
+// fullError is what clients get for a lack of space.
+func (s *dirSpace) fullError() error { return &s.full }
+
+// bytesForRolls is what rolls before markers may still write while the directory is full. They share a sixteenth of the reserve, so that
+// thousands of partitions cannot use up the reserve with their small files.
+func (s *dirSpace) bytesForRolls() int64 {
+	return min(s.rollBytes.Load(), s.measured().aboveLastLevel())
+}
+
+// noteRoll takes from bytesForRolls.
+func (s *dirSpace) noteRoll(bytes int64) { s.rollBytes.Add(-bytes) }
 
 // err is a *FullError while the directory is full.
 func (s *dirSpace) err() error {
@@ -151,10 +200,10 @@ func (s *dirSpace) exhausted() bool {
 	return last.FreeBytes < levelsOf(last.ReserveBytes).copies
 }
 
-// checkAppend returns a *FullError if the directory has no space for n more bytes of records from that origin.
-func (s *dirSpace) checkAppend(origin Origin, n int) error {
+// checkAppend returns a *FullError if the directory has no space for n more bytes of records.
+func (s *dirSpace) checkAppend(fromClient bool, n int) error {
 	last := s.last.Load()
-	if last.Full && (origin == Client || last.ReserveBytes > 0 && last.FreeBytes-int64(n) < levelsOf(last.ReserveBytes).appends) {
+	if last.Full && (fromClient || last.ReserveBytes > 0 && last.FreeBytes-int64(n) < levelsOf(last.ReserveBytes).appends) {
 		return &s.full
 	}
 	return nil
@@ -203,7 +252,7 @@ func (s *dirSpace) measure(writeFailed bool) {
 	}
 	next.Full = writeFailed || next.FreeBytes < next.ReserveBytes || was.Full && (!enough || now.Before(s.fullUntil))
 	// Within the reserve, the step is half the distance between two levels.
-	s.unmeasured.Store(max(cmpOr(min(next.ReserveBytes/4, 4*mostCleanerBytes), leastToResume), next.FreeBytes-next.ReserveBytes) / 8)
+	s.unmeasured.Store(max(cmp.Or(min(next.ReserveBytes/4, 4*mostCleanerBytes), leastToResume), next.FreeBytes-next.ReserveBytes) / 8)
 	if !was.Full {
 		s.rollBytes.Store(next.ReserveBytes / 16)
 	}
@@ -228,9 +277,7 @@ func (s *dirSpace) report(now DirSpace) {
 // present state. fn replaces the function of an earlier call.
 func (m *Manager) OnDirFull(fn func(dir string)) {
 	for _, d := range m.dirs {
-		if d.space != nil {
-			d.space.changed.Store(&fn)
-		}
+		d.space.onChange(fn)
 	}
 }
 
@@ -240,7 +287,7 @@ func (m *Manager) SetSpaceLimits(limits SpaceLimits) { m.spaceLimits.Store(&limi
 // Space returns the last measurement of a log directory, which is normally at most a second old. It asks no disk.
 func (m *Manager) Space(dir string) DirSpace {
 	if d := m.dirAt(dir); d != nil && d.err() == nil {
-		return *d.space.last.Load()
+		return *d.space.measured()
 	}
 	return DirSpace{}
 }
@@ -251,7 +298,7 @@ func (m *Manager) SpaceWarning() (warning string) {
 	for _, d := range m.dirs {
 		switch s := m.Space(d.path); {
 		case s.Full:
-			return d.space.full.Error()
+			return d.space.fullError().Error()
 		case s.High && warning == "":
 			warning = fmt.Sprintf("the volume of log directory %s is %d%% full", d.path, 100-s.FreeBytes*100/s.TotalBytes)
 		}
@@ -263,38 +310,19 @@ func (m *Manager) SpaceWarning() (warning string) {
 func (l *Log) Full() error { return l.dir.space.err() }
 
 // NearlyFull says that little more is free than a full directory needs in order to accept records again.
-func (l *Log) NearlyFull() bool {
-	s := l.dir.space.last.Load()
-	return s.FreeBytes/9 < s.ReserveBytes/4
-}
+func (l *Log) NearlyFull() bool { return l.dir.space.measured().nearlyFull() }
 
 // ReserveExhausted says that the rest of the directory's reserve is only for the broker's own writes.
 func (l *Log) ReserveExhausted() bool { return l.dir.space.exhausted() }
 
 // RoomBeforeCleaning returns how many bytes a full directory can take, and still leave the cleaner half of its part of the reserve.
-func (l *Log) RoomBeforeCleaning() int64 {
-	s := l.dir.space.last.Load()
-	return s.FreeBytes - s.ReserveBytes/2 - levelsOf(s.ReserveBytes).copies/2
-}
+func (l *Log) RoomBeforeCleaning() int64 { return l.dir.space.measured().roomBeforeCleaning() }
 
 // RefusesCopies returns a *FullError if the directory has no room for n more bytes from the log's leader, whatever the topic.
-func (l *Log) RefusesCopies(n int) error { return l.dir.space.checkAppend(Replication, n) }
+func (l *Log) RefusesCopies(n int) error { return l.dir.space.checkAppend(false, n) }
 
-// cleanerFreeBytes returns how many more bytes of the log the cleaner may write. The cleaner uses the reserve only if the
-// directory is full anyway. Internal topics grow in a full directory, so their cleaner has to work even when their appends
-// have stopped.
 func (l *Log) cleanerFreeBytes() int64 {
-	s := l.dir.space.last.Load()
-	switch {
-	case s.ReserveBytes == 0:
-		return math.MaxInt64
-	case !s.Full:
-		// The directory would stay full after the copy is gone. The margin is for the writes since the last measurement.
-		return max(0, s.FreeBytes-s.ReserveBytes-s.ReserveBytes/8)
-	case !l.cfg.Load().Internal:
-		return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).copies)
-	}
-	return max(0, s.FreeBytes-levelsOf(s.ReserveBytes).last)
+	return l.dir.space.measured().cleanerFreeBytes(l.cfg.Load().Internal)
 }
 
 func (l *Log) cleanerHasSpace(n int) bool { return int64(n) <= l.cleanerFreeBytes() }

@@ -16,17 +16,27 @@ type spaceFS struct {
 	dirs []*dirSpace
 }
 
+// watchFS returns a file system that tells the directories of their writes.
+func watchFS(files vfs.FS, dirs []*dirSpace) vfs.FS { return &spaceFS{FS: files, dirs: dirs} }
+
 // noSpaceError is the error of an operation that found no space, and that can be repeated later.
 type noSpaceError struct{ error }
 
 func (e *noSpaceError) Unwrap() error { return e.error }
 
-func lacksSpace(err error) bool { return noSpaceIn(err) != nil }
+// lacksSpace says that an operation has found no space, and can be repeated later.
+func lacksSpace(err error) bool { return noSpaceCause(err) != nil }
 
-func noSpaceIn(err error) (e *noSpaceError) {
-	errors.As(err, &e)
-	return e
+// noSpaceCause returns the file system's own error if lacksSpace is true, and otherwise nil.
+func noSpaceCause(err error) error {
+	if e, ok := errors.AsType[*noSpaceError](err); ok {
+		return e.error
+	}
+	return nil
 }
+
+// asLackOfSpace returns an error for which lacksSpace is true.
+func asLackOfSpace(cause error) error { return &noSpaceError{cause} }
 
 // of returns the innermost log directory that has a name, or nil.
 func (f *spaceFS) of(name string) (in *dirSpace) {

@@ -21,16 +21,14 @@ func (s *segment) sealBytes() int64 {
 	return int64(s.offsets.unwritten()+s.times.unwritten()) + rollOverhead
 }
 
-// rollsBeforeMarker says whether records begin with a marker that belongs in a new segment because the directory is full. Such
-// rolls share a sixteenth of the reserve, so that thousands of partitions cannot use up the reserve with their small files. Under mu.
+// rollsBeforeMarker says whether records begin with a marker that belongs in a new segment because the directory is full.
+// Under mu.
 func (l *Log) rollsBeforeMarker(records []byte, cfg *LogConfig) bool {
-	s := l.dir.space.last.Load()
-	if !s.Full || cfg.Internal || l.tail.size < 8*rollOverhead {
+	if !l.dir.space.measured().Full || cfg.Internal || l.tail.size < 8*rollOverhead {
 		return false
 	}
 	first, _, err := protocol.NextBatch(records)
-	freeBytes := min(l.dir.space.rollBytes.Load(), s.FreeBytes-levelsOf(s.ReserveBytes).last)
-	return err == nil && first.IsControl() && l.active.sealBytes() <= freeBytes
+	return err == nil && first.IsControl() && l.active.sealBytes() <= l.dir.space.bytesForRolls()
 }
 
 // compactInternalLogs has the cleaner take back the space that the coordinators' writes take in a full directory.
@@ -43,21 +41,18 @@ func (m *Manager) compactInternalLogs(d *logDir, now time.Time) {
 		}
 	})
 	if found {
-		select {
-		case m.cleaner.wake <- struct{}{}:
-		default:
-		}
+		m.cleaner.wakeUp()
 	}
 }
 
 // rollIfMostlyActive rolls an active segment that is more than half of its log, which makes the log due for the cleaner. If the
 // cleaner frees nothing, each roll therefore takes twice as long to come.
 func (l *Log) rollIfMostlyActive(now time.Time) error {
-	s := l.dir.space.last.Load()
+	s := l.dir.space.measured()
 	l.mu.Lock()
 	size, cost := l.tail.size, l.active.sealBytes()
 	l.mu.Unlock()
-	if !s.Full || size < max(s.ReserveBytes/512, rollOverhead) || 2*size <= l.Size() || s.FreeBytes-cost < levelsOf(s.ReserveBytes).last {
+	if !s.Full || size < max(s.ReserveBytes/512, rollOverhead) || 2*size <= l.Size() || cost > s.aboveLastLevel() {
 		return nil
 	}
 	l.housekeepingMu.Lock()

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"path"
 	"slices"
 	"sync"
 )
 
+// stampFile has the Stamp of a log directory.
+const stampFile = "gregor.stamp"
+
 const (
-	stampFile = "gregor.stamp"
 	// The file has two slots of one disk sector each, which are overwritten in turn. So a new stamp needs no free space, and a
 	// write that a power cut tears leaves the previous stamp.
 	stampSlots     = 2
@@ -28,8 +31,9 @@ type Stamp struct {
 	MetadataWrite int64
 }
 
-// dirStamp is the stamp of one log directory.
+// dirStamp is the stamp of one log directory. Its stamp is zero until it is read.
 type dirStamp struct {
+	dir openedDir
 	// writing is held during a write. mu is never held during I/O, so that a stalled disk does not block readers.
 	writing sync.Mutex
 	mu      sync.Mutex
@@ -42,7 +46,10 @@ type stampSlot struct {
 	Stamp
 }
 
-func (s *dirStamp) get() stampSlot {
+// get returns the stamp that the disk has.
+func (s *dirStamp) get() Stamp { return s.current().Stamp }
+
+func (s *dirStamp) current() stampSlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.slot
@@ -54,6 +61,13 @@ func (s *dirStamp) set(slot stampSlot) {
 	s.slot = slot
 }
 
+// encodeFile returns a new file, which has the stamp in all slots.
+func (s stampSlot) encodeFile() []byte { return bytes.Repeat(s.format(), stampSlots) }
+
+// position is where the slot belongs in the file.
+func (s stampSlot) position() int64 { return s.sequence % stampSlots * stampSlotBytes }
+
+// format returns the bytes of the slot.
 func (s stampSlot) format() []byte {
 	text := fmt.Appendf(nil, stampFormat, s.sequence, s.BrokerEpoch, s.MetadataWrite)
 	text = fmt.Appendf(text, " crc=%08x", crc32.ChecksumIEEE(text))
@@ -73,48 +87,51 @@ func parseStamp(data []byte) (newest stampSlot) {
 	return newest
 }
 
-// readStamp loads the stamp. A damaged file counts as a missing one.
-func (d *logDir) readStamp() error {
-	data, err := readFile(d.fs, path.Join(d.path, stampFile), smallFileLimit)
-	var corrupt *CorruptError
-	if err != nil && !errors.Is(err, errNotExist) && !errors.As(err, &corrupt) {
+func newStampFile(dir openedDir) *dirStamp { return &dirStamp{dir: dir} }
+
+// read loads the stamp. A damaged file counts as a missing one.
+func (s *dirStamp) read() error {
+	data, err := readFile(s.dir.fs, s.name(), smallFileLimit)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !isCorrupt(err) {
 		return err
 	}
-	d.stamp.set(parseStamp(data))
+	s.set(parseStamp(data))
 	return nil
 }
 
-// writeStamp changes the stamp durably.
-func (d *logDir) writeStamp(change func(*Stamp)) error {
-	d.stamp.writing.Lock()
-	defer d.stamp.writing.Unlock()
-	if err := d.err(); err != nil {
+func (s *dirStamp) name() string { return path.Join(s.dir.path, stampFile) }
+
+// write changes the stamp durably.
+func (s *dirStamp) write(change func(*Stamp)) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.dir.err(); err != nil {
 		return err
 	}
-	old := d.stamp.get()
-	next := stampSlot{old.sequence + 1, old.Stamp}
+	old := s.current()
+	next := stampSlot{sequence: old.sequence + 1, Stamp: old.Stamp}
 	if change(&next.Stamp); next.Stamp == old.Stamp {
 		return nil
 	}
 	var err error
 	if old.sequence == 0 {
-		err = writeFileAtomic(d.fs, path.Join(d.path, stampFile), bytes.Repeat(next.format(), stampSlots))
+		err = writeFileAtomic(s.dir.fs, s.name(), next.encodeFile())
 	} else {
-		err = d.overwriteStamp(next)
+		err = s.overwrite(next)
 	}
 	if err != nil {
-		return d.failOpen(err)
+		return s.dir.fail(err)
 	}
-	d.stamp.set(next)
+	s.set(next)
 	return nil
 }
 
-func (d *logDir) overwriteStamp(slot stampSlot) error {
-	f, err := d.fs.OpenOrCreate(path.Join(d.path, stampFile))
+func (s *dirStamp) overwrite(slot stampSlot) error {
+	f, err := s.dir.fs.OpenOrCreate(s.name())
 	if err != nil {
 		return err
 	}
-	if err = writeFull(f, slot.format(), slot.sequence%stampSlots*stampSlotBytes); err == nil {
+	if err = writeFull(f, slot.format(), slot.position()); err == nil {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
@@ -165,7 +182,7 @@ func (m *Manager) inheritLowestStamp(d *logDir, lowest int64) error {
 	if d.stamp.get().BrokerEpoch <= lowest || !slices.ContainsFunc(m.all(), received) {
 		return nil
 	}
-	return d.writeStamp(func(s *Stamp) { s.BrokerEpoch = lowest })
+	return d.stamp.write(func(s *Stamp) { s.BrokerEpoch = lowest })
 }
 
 // StampBrokerEpoch syncs the epoch into every usable log directory. The broker must not serve in that epoch before the call has
@@ -176,7 +193,7 @@ func (m *Manager) StampBrokerEpoch(epoch int64) error {
 	var wg sync.WaitGroup
 	for i, d := range m.dirs {
 		wg.Go(func() {
-			err := d.writeStamp(func(s *Stamp) { s.BrokerEpoch = epoch })
+			err := d.stamp.write(func(s *Stamp) { s.BrokerEpoch = epoch })
 			if lacksSpace(err) {
 				_ = d.fail(err) // waiting for space would keep the broker from serving its other directories
 			}

@@ -53,7 +53,7 @@ func (m *Manager) RaiseMetadataWrite(number int64) {
 // stamp writes until the directory has the wanted number, or a write fails.
 func (s *writeStamper) stamp(d *logDir, number int64) {
 	for again := true; again; {
-		err := d.writeStamp(func(stamp *Stamp) { stamp.MetadataWrite = max(stamp.MetadataWrite, number) })
+		err := d.stamp.write(func(stamp *Stamp) { stamp.MetadataWrite = max(stamp.MetadataWrite, number) })
 		s.mu.Lock()
 		again = err == nil && s.wanted > number
 		s.busy[d], number = again, s.wanted

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 )
 
@@ -58,7 +59,7 @@ func (l *Log) copyStateTo(stray string) error {
 		if err == nil {
 			err = writeFileAtomic(l.files, path.Join(stray, f.Name), data)
 		}
-		if err != nil && !errors.Is(err, errNotExist) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -273,7 +274,7 @@ func (m *Manager) removeMark(tp TopicPartition, d *logDir, file string) {
 func (m *Manager) readMark(d *logDir, tp TopicPartition, file string) string {
 	name := path.Join(d.path, tp.String(), file)
 	data, err := readFile(d.fs, name, smallFileLimit)
-	if errors.Is(err, errNotExist) || d.err() != nil {
+	if errors.Is(err, fs.ErrNotExist) || d.err() != nil {
 		return ""
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"slices"
 	"time"
@@ -122,7 +123,7 @@ func (l *Log) truncateAllFrom(off int64) error {
 	if err := l.truncateFully(off); err != nil {
 		return err
 	}
-	if err := l.setPreviousEpoch(previous); err != nil || len(ps.byID) == 0 {
+	if err := l.setPreviousEpoch(previous); err != nil || ps.count() == 0 {
 		return err
 	}
 	return l.setProducers(ps.snapshot())
@@ -251,7 +252,7 @@ func (l *Log) discardSegment(s *segment, at time.Time) error {
 		return err
 	}
 	for _, suffix := range []string{offsetsSuffix, timesSuffix, txnSuffix} {
-		if err := l.setAside(s.name(suffix), at); err != nil && !errors.Is(err, errNotExist) {
+		if err := l.setAside(s.name(suffix), at); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -369,7 +370,7 @@ func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 		return s, err
 	}
 	h := s.h
-	h.refs.Add(1)
+	h.retain()
 	s.mu.Unlock()
 	defer h.release()
 	return l.replaceByCopy(s, h.file, pos)

@@ -204,7 +204,7 @@ var errDiskTooFull = errors.New("the disk is too full")
 // whole reserve.
 func (l *Log) checkSpaceForCopy(size int64) error {
 	if _, usable, err := l.fs.Usage(l.dir.path); err == nil && size > 0 && usable < size+copyHeadroom {
-		return &noSpaceError{fmt.Errorf("%w: %s needs %d free bytes and has %d", errDiskTooFull, l.dir.path, size+copyHeadroom, usable)}
+		return asLackOfSpace(fmt.Errorf("%w: %s needs %d free bytes and has %d", errDiskTooFull, l.dir.path, size+copyHeadroom, usable))
 	}
 	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
-
-	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const abortedEntrySize = 34
@@ -23,9 +21,8 @@ type abortedTxn struct {
 // txnIndex lists the transactions whose abort marker lies in a segment, in the order of the markers. Most segments have
 // none, and then no file either.
 type txnIndex struct {
-	fs    vfs.FS // Log.fs, to write
-	files vfs.FS // Log.files, to read
-	path  string
+	env  *indexEnv
+	path string
 
 	mu      sync.Mutex
 	entries []abortedTxn
@@ -35,8 +32,8 @@ type txnIndex struct {
 	lost    bool // a missing file is no empty one: the segment's other indexes are missing, too
 }
 
-func newTxnIndex(l *Log, path string) *txnIndex {
-	return &txnIndex{fs: l.fs, files: l.files, path: path}
+func newTxnIndex(env *indexEnv, path string) *txnIndex {
+	return &txnIndex{env: env, path: path}
 }
 
 func (t *txnIndex) startEmpty() {
@@ -61,6 +58,13 @@ func (t *txnIndex) replaceUnloaded(entries []abortedTxn) {
 	}
 }
 
+// setLost says whether a missing file means that the entries are lost. Otherwise it means that there are none.
+func (t *txnIndex) setLost(lost bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lost = lost
+}
+
 // known says whether the entries can be had without the log.
 func (t *txnIndex) known() bool {
 	t.mu.Lock()
@@ -82,7 +86,7 @@ func (t *txnIndex) loadLocked() error {
 	if t.loaded {
 		return nil
 	}
-	data, err := readFile(t.files, t.path, 1<<31)
+	data, err := readFile(t.env.files, t.path, 1<<31)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && t.lost:
 		return &CorruptError{File: t.path, Reason: "is missing, with the other indexes"}
@@ -139,7 +143,7 @@ func (t *txnIndex) write(sync bool) error {
 		return nil
 	}
 	from := max(t.onDisk, 0)
-	f, err := t.fs.OpenOrCreate(t.path)
+	f, err := t.env.fs.OpenOrCreate(t.path)
 	if err != nil {
 		return err
 	}

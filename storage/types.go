@@ -49,9 +49,7 @@ type AppendOptions struct {
 	// Inspector, if set, sees the records of a client's batch that has passed the other checks of its contents.
 	Inspector Inspector
 
-	// What Check found out.
-	unopened  bool // nobody looked into the batch: its header may claim what its records do not say
-	stampTime bool // Now becomes the time of the records
+	found findings
 }
 
 // AppendResult tells where records went.

@@ -2,11 +2,13 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -105,7 +107,7 @@ func (m *Manager) UnmountedLinks() (links []string) {
 // giveUpUnmounted comes before a partition gets a new log in a directory.
 func (m *Manager) giveUpUnmounted(d *logDir, tp TopicPartition) error {
 	if m.isUnmounted(d, tp) && !d.mayUseLink(tp) {
-		return clientErrorf(kerr.KafkaStorageError, "%s is a link that may lead to an older log: remove the link, or mount its disk and restart the broker",
+		return protocol.Errorf(kerr.KafkaStorageError, "%s is a link that may lead to an older log: remove the link, or mount its disk and restart the broker",
 			path.Join(d.path, tp.String()))
 	}
 	m.mu.Lock()
@@ -121,7 +123,7 @@ func (m *Manager) giveUpUnmounted(d *logDir, tp TopicPartition) error {
 func (d *logDir) mayUseLink(tp TopicPartition) bool {
 	name := path.Join(d.path, tp.String())
 	if _, err := d.fs.Stat(name); err != nil {
-		return errors.Is(err, errNotExist) && !errors.Is(err, vfs.ErrBrokenLink)
+		return errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrBrokenLink)
 	}
 	files, err := d.fs.List(name)
 	d.ckptMu.Lock()

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -18,7 +19,7 @@ func (emptyCluster) Image() *metadata.Image { return metadata.Empty() }
 
 // A transaction is open at the cut, commits, and is compacted before its batch is bundled. The batch has lost only its flag.
 func TestCompactionOfATransactionThatWasOpenAtTheCutIsNoticed(t *testing.T) {
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.SegmentBytes = true, 100
 	logs := openLogs(t, vfs.NewMem(), 1)
 	log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, labTopic, cfg)

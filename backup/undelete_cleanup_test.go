@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -62,7 +63,7 @@ func (u *undeleteLab) Undelete(_ context.Context, asked metadata.Undeletion) (me
 	for _, a := range asked.Topic.Assignment {
 		if id := a.Replicas[0]; id != u.losesLogs {
 			tp := storage.TopicPartition{Topic: asked.Topic.Name, Partition: a.Partition}
-			_, failure := u.brokers[id].logs.CreateLogIn("/d", tp, storage.TopicID(asked.Topic.ID), storage.DefaultLogConfig())
+			_, failure := u.brokers[id].logs.CreateLogIn("/d", tp, storage.TopicID(asked.Topic.ID), logconfig.Default())
 			err = errors.Join(err, failure)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/balance"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -35,7 +36,7 @@ func openLocal(w *world, files vfs.FS, dirs ...string) *Local {
 
 func (l *Local) create(w *world, dir string, partition int32) (storage.TopicPartition, *storage.Log) {
 	tp := storage.TopicPartition{Topic: "t", Partition: partition}
-	log, err := l.Logs.CreateLogIn(dir, tp, w.Image().Topic("t").ID, storage.DefaultLogConfig())
+	log, err := l.Logs.CreateLogIn(dir, tp, w.Image().Topic("t").ID, logconfig.Default())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -159,7 +160,7 @@ func TestAReportCountsPreallocatedSegments(t *testing.T) {
 		w.create("t", 1, 1)
 		l := openLocal(w, vfs.NewMem(), "/d")
 		defer l.Logs.Close(t.Context())
-		id, cfg := w.Image().Topic("t").ID, storage.DefaultLogConfig()
+		id, cfg := w.Image().Topic("t").ID, logconfig.Default()
 		cfg.Preallocate, cfg.SegmentBytes = true, 1<<20
 		if _, err := l.Logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, id, cfg); err != nil {
 			t.Fatal(err)
@@ -243,7 +244,7 @@ func TestAMoveBetweenDirectoriesThatProducersOutrunIsLeftToOtherBrokers(t *testi
 			l := openLocal(w, unequalDisks{vfs.NewMem()}, "/full", "/empty")
 			defer l.Logs.Close(t.Context())
 			l.setReserve(l.Logs.Space("/full").FreeBytes - 100_000)
-			cfg := storage.DefaultLogConfig()
+			cfg := logconfig.Default()
 			cfg.Compact = compact
 			log, err := l.Logs.CreateLogIn("/full", storage.TopicPartition{Topic: "t"}, w.Image().Topic("t").ID, cfg)
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -27,14 +27,14 @@ type Target struct {
 // Carry creates the new directories, which target names. progress receives the number of bytes copied. If
 // Carry ends early, the next call starts again from the beginning.
 func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied int64)) error {
-	var from []*storage.Foreign
+	var from []*logdir.Foreign
 	var to []string
 	for i := range p.Moves {
 		m := &p.Moves[i]
 		if m.Logs == nil && !p.controls() {
 			continue
 		}
-		if err := storage.BeginImport(vfs.OS{}, m.To); err != nil {
+		if err := logdir.BeginImport(vfs.OS{}, m.To); err != nil {
 			return err
 		}
 		if m.Logs != nil {
@@ -67,7 +67,7 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 	}
 	for _, m := range p.Moves {
 		if m.Logs == nil && p.controls() {
-			if err := storage.EndImport(vfs.OS{}, m.To); err != nil {
+			if err := logdir.EndImport(vfs.OS{}, m.To); err != nil {
 				return err
 			}
 		}
@@ -75,10 +75,10 @@ func (p *Plan) Carry(ctx context.Context, target Target, progress func(copied in
 	if err := os.WriteFile(target.File, target.Text, target.Mode); err != nil {
 		return err
 	}
-	return errors.Join(storage.FinishImport(vfs.OS{}, from, to, storage.Identity{ClusterID: p.ClusterID, NodeID: p.NodeID}, p.epoch), p.own())
+	return errors.Join(logdir.FinishImport(vfs.OS{}, from, to, logdir.Identity{ClusterID: p.ClusterID, NodeID: p.NodeID}, p.epoch), p.own())
 }
 
-func carryLog(ctx context.Context, c *transfer.Copier, m *Move, l *storage.ForeignLog) error {
+func carryLog(ctx context.Context, c *transfer.Copier, m *Move, l *logdir.ForeignLog) error {
 	from, to := filepath.Join(m.From, l.String()), filepath.Join(m.To, l.String())
 	if err := os.Mkdir(to, filemode.Dir); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -34,7 +34,7 @@ func TestPlaces(t *testing.T) {
 		t.Skipf("needs Linux's /dev/shm as a second file system: %v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(elsewhere) })
-	volume := &Plan{Moves: []Move{{From: elsewhere, To: link + "-gregor", Logs: &storage.Foreign{}}}}
+	volume := &Plan{Moves: []Move{{From: elsewhere, To: link + "-gregor", Logs: &logdir.Foreign{}}}}
 	if err := volume.measure(true); err != nil {
 		t.Error(err)
 	}
@@ -62,7 +62,7 @@ func TestEmptySpaceOfIndexes(t *testing.T) {
 			}
 		}
 	}
-	if m.Logs, err = storage.ReadForeign(vfs.Foreign{}, m.From, true); err != nil {
+	if m.Logs, err = logdir.ReadForeign(vfs.Foreign{}, m.From, true); err != nil {
 		t.Fatal(err)
 	}
 	stopped := m.Copied

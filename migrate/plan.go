@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -50,7 +51,7 @@ type Plan struct {
 type Move struct {
 	From, To string
 	// Logs is what is in it, nil in a directory that is only for the metadata.
-	Logs *storage.Foreign
+	Logs *logdir.Foreign
 	// Linked and Copied are how many bytes get a second name, and how many are copied.
 	Linked, Copied int64
 	// links tells that both are on one file system.
@@ -60,7 +61,7 @@ type Move struct {
 }
 
 // linkable says whether the files of a replica can get a second name.
-func (m *Move) linkable(l *storage.ForeignLog) bool { return m.links && !m.apart[l.TopicPartition] }
+func (m *Move) linkable(l *logdir.ForeignLog) bool { return m.links && !m.apart[l.TopicPartition] }
 
 // Look finds out what there is. The directories are locked until the plan is closed, so that Kafka cannot be started meanwhile.
 // An error says why they cannot be taken over.
@@ -101,7 +102,7 @@ func (p *Plan) look(o Options) error {
 		if p.Running = p.Running || errors.Is(err, errInUse); err != nil && (!errors.Is(err, errInUse) || !o.DryRun) {
 			return err
 		}
-		f, err := storage.ReadForeign(vfs.Foreign{}, dir, p.Running)
+		f, err := logdir.ReadForeign(vfs.Foreign{}, dir, p.Running)
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("there is no Apache Kafka: %w", err)
 		}
@@ -142,7 +143,7 @@ func absolute(dir string) string {
 }
 
 // belongs checks that a directory is this node's.
-func (p *Plan) belongs(f *storage.Foreign) error {
+func (p *Plan) belongs(f *logdir.Foreign) error {
 	switch {
 	case f.Version == 0 && !p.config.IsSet("process.roles"): // a cluster that has left ZooKeeper keeps the version
 		return fmt.Errorf("%s is of a Kafka with ZooKeeper: migrate that to KRaft first, with Kafka 3.9", f.Dir)
@@ -185,7 +186,7 @@ func (p *Plan) checkImportable() error {
 		if slices.ContainsFunc(p.Moves[:i], func(o Move) bool { return o.To == m.To }) || slices.ContainsFunc(p.Moves, func(o Move) bool { return transfer.Inside(m.To, o.From) }) {
 			problems = append(problems, fmt.Errorf("%s is not a directory of its own", m.To))
 		}
-		if err := storage.CanImport(vfs.OS{}, m.To); err != nil {
+		if err := logdir.CanImport(vfs.OS{}, m.To); err != nil {
 			problems = append(problems, err)
 		}
 	}

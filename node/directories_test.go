@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/etcdembed"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -181,7 +182,7 @@ func TestDirectories(t *testing.T) {
 					tried++
 					first, second := logStates[names[one]], logStates[names[two]]
 					s := all
-					s.Logs = []storage.Survey{all.Logs[one], all.Logs[two]}
+					s.Logs = []logdir.Survey{all.Logs[one], all.Logs[two]}
 					_, err := datadir.Judge(s)
 
 					states := map[string]dirState{dirs[one]: first, dirs[two]: second}

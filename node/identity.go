@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -50,7 +50,7 @@ func Format(files vfs.FS, v *config.Values, clusterID string, ignoreFormatted bo
 	}
 	var out []Formatted
 	for _, dir := range v.LogDirs() {
-		id, err := storage.ReadIdentity(files, dir)
+		id, err := logdir.ReadIdentity(files, dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func Format(files vfs.FS, v *config.Values, clusterID string, ignoreFormatted bo
 		if f.Already {
 			continue
 		}
-		if err := storage.Format(files, f.Dir, storage.Identity{ClusterID: clusterID, NodeID: v.NodeID()}); err != nil {
+		if err := logdir.Format(files, f.Dir, logdir.Identity{ClusterID: clusterID, NodeID: v.NodeID()}); err != nil {
 			return nil, fmt.Errorf("formatting %s: %w", f.Dir, err)
 		}
 	}

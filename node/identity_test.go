@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -23,8 +23,8 @@ func TestFormat(t *testing.T) {
 	if err != nil || len(done) != 1 || done[0].Already {
 		t.Fatalf("got %+v, %v", done, err)
 	}
-	id, err := storage.ReadIdentity(vfs.OS{}, one)
-	if err != nil || id != (storage.Identity{ClusterID: clusterA, NodeID: 3}) {
+	id, err := logdir.ReadIdentity(vfs.OS{}, one)
+	if err != nil || id != (logdir.Identity{ClusterID: clusterA, NodeID: 3}) {
 		t.Fatalf("got %+v, %v", id, err)
 	}
 

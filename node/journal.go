@@ -9,6 +9,8 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/node/internal/datadir"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -24,8 +26,8 @@ func ReplayJournals(v *config.Values, log zerolog.Logger) (replayed []string, er
 	}
 	defer dirs.Release()
 	for _, dir := range v.LogDirs() {
-		found := storage.Look(files, dir)
-		hasJournal, err := storage.HasJournal(files, dir)
+		found := logdir.Look(files, dir)
+		hasJournal, err := journal.NeedsReplay(files, dir)
 		if err := errors.Join(found.Err, found.Garbled, err); err != nil {
 			return nil, err
 		}

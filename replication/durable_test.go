@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,7 +33,7 @@ func newSlowSyncs(t *testing.T, partitions int32, syncErr error, configure func(
 			t.Error(err)
 		}
 	})
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	configure(&cfg)
 	s := &slowSyncs{release: make(chan struct{}), fetch: NewWatcher(), woken: make(chan struct{})}
 	env := ledBy1(t, 1).env
@@ -69,7 +70,7 @@ func flushEachMessage(cfg *storage.LogConfig) { cfg.WriteCaching, cfg.FlushMessa
 
 // cachingConfig is for tests that expect the high watermark to move within an append or a fetch.
 func cachingConfig() storage.LogConfig {
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	writeCaching(&cfg)
 	return cfg
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -27,7 +28,7 @@ func newUnflushable(t *testing.T) unflushable {
 	files := vfs.NewFaulty(vfs.NewMem(), nil)
 	logs := disk{fs: files, dirs: []string{"/d"}}.open(t)
 	t.Cleanup(func() { closeLogs(t, logs) })
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.FlushMessages = 1
 	log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, storage.TopicID{1}, cfg)
 	if err != nil {

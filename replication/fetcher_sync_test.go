@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -22,7 +23,7 @@ func TestFollowerSyncsPartitionsTogether(t *testing.T) {
 		fs := vfs.NewFaulty(vfs.NewMem(), nil)
 		logs := disk{fs: fs, dirs: []string{"/d"}}.open(t)
 		defer closeLogs(t, logs)
-		cfg := storage.DefaultLogConfig()
+		cfg := logconfig.Default()
 		cfg.FlushMessages = 1
 		leader := &scriptedLeader{asked: make(chan FetchRequest, 1), answers: make(chan func(*FetchResponse) error)}
 		f := newFetcher(leader, fetchConfig{maxBytes: 1 << 20, maxWait: time.Second, backoff: time.Second}, func() int64 { return 7 }, zerolog.Nop())

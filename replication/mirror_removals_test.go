@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 )
 
 // The link is never interrupted, and the records' timestamps are recent. Only the lag tells that a marker may be gone.
@@ -141,7 +141,7 @@ type slowShadow struct {
 func newSlowShadow(t *testing.T) *slowShadow {
 	t.Helper()
 	began := time.Now()
-	s, cfg := &slowShadow{newShadow(t, 1), began}, storage.DefaultLogConfig()
+	s, cfg := &slowShadow{newShadow(t, 1), began}, logconfig.Default()
 	s.env.now, s.env.elapsed = func() time.Time { return s.now }, func() time.Duration { return s.now.Sub(began) }
 	cfg.Compact, cfg.DeleteRetentionMs, cfg.TimestampAfterMaxMs = true, time.Minute.Milliseconds(), 0
 	s.setConfig(cfg)

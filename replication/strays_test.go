@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -134,7 +135,7 @@ func TestStrayDoesNotStandInForAMissingDisk(t *testing.T) {
 	d.dirs = []string{"/a", "/b"}
 	withStray(t, d)
 	logs := d.open(t)
-	if _, err := logs.CreateLogIn("/b", storage.TopicPartition{Topic: "t"}, topicT.id(), storage.DefaultLogConfig()); err != nil {
+	if _, err := logs.CreateLogIn("/b", storage.TopicPartition{Topic: "t"}, topicT.id(), logconfig.Default()); err != nil {
 		t.Fatal(err)
 	}
 	w := newWorld(t, logs)

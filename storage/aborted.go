@@ -3,12 +3,15 @@ package storage
 import (
 	"errors"
 	"sort"
+
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/producers"
 )
 
 // abortedAmong returns the aborted transactions with records in [from, upTo), as a consumer is told of them.
 func (l *Log) abortedAmong(segs []*segment, from, upTo int64) ([]AbortedTxn, error) {
 	var out []AbortedTxn
-	err := l.eachAborted(segs, from, upTo, func(e abortedTxn) { out = append(out, AbortedTxn{e.producerID, e.firstOffset}) })
+	err := l.eachAborted(segs, from, upTo, func(e index.AbortedTxn) { out = append(out, AbortedTxn{e.ProducerID, e.FirstOffset}) })
 	if err != nil {
 		return nil, l.lookupError(err)
 	}
@@ -16,27 +19,27 @@ func (l *Log) abortedAmong(segs []*segment, from, upTo int64) ([]AbortedTxn, err
 }
 
 // abortedBetween returns the index entries of the aborted transactions with records in [from, upTo).
-func (l *Log) abortedBetween(segs []*segment, from, upTo int64) ([]abortedTxn, error) {
-	var out []abortedTxn
-	err := l.eachAborted(segs, from, upTo, func(e abortedTxn) { out = append(out, e) })
+func (l *Log) abortedBetween(segs []*segment, from, upTo int64) ([]index.AbortedTxn, error) {
+	var out []index.AbortedTxn
+	err := l.eachAborted(segs, from, upTo, func(e index.AbortedTxn) { out = append(out, e) })
 	return out, err
 }
 
 // eachAborted calls f for the aborted transactions with records in [from, upTo), wherever their markers are. The cost depends
 // neither on the aborts before from nor on the number of later segments without aborts.
-func (l *Log) eachAborted(segs []*segment, from, upTo int64, f func(abortedTxn)) error {
+func (l *Log) eachAborted(segs []*segment, from, upTo int64, f func(index.AbortedTxn)) error {
 	for i := max(floorSegment(segs, from), 0); i < len(segs); i++ {
-		var entries []abortedTxn
+		var entries []index.AbortedTxn
 		var err error
 		if i, entries, err = l.nextWithAborts(segs, i); err != nil {
 			return err
 		}
-		first := sort.Search(len(entries), func(n int) bool { return entries[n].lastOffset >= from })
+		first := sort.Search(len(entries), func(n int) bool { return entries[n].LastOffset >= from })
 		for _, e := range entries[first:] {
-			if e.firstOffset < upTo {
+			if e.FirstOffset < upTo {
 				f(e)
 			}
-			if e.lastStableOffset >= upTo {
+			if e.LastStableOffset >= upTo {
 				return nil // whatever ended later began later
 			}
 		}
@@ -46,7 +49,7 @@ func (l *Log) eachAborted(segs []*segment, from, upTo int64, f func(abortedTxn))
 
 // nextWithAborts returns the first segment from segs[from] on that has abort markers, or else the last segment, with its
 // transaction index. The segments on the way remember the result, so that the next search skips them in one step.
-func (l *Log) nextWithAborts(segs []*segment, from int) (found int, entries []abortedTxn, err error) {
+func (l *Log) nextWithAborts(segs []*segment, from int) (found int, entries []index.AbortedTxn, err error) {
 	for found = from; ; found = skipWithoutAborts(segs, found) {
 		if entries, err = l.abortedIn(segs, found); err != nil {
 			return 0, nil, err
@@ -75,8 +78,8 @@ func skipWithoutAborts(segs []*segment, i int) int {
 }
 
 // abortedIn returns the transaction index of segment i, rebuilt if the file is corrupt.
-func (l *Log) abortedIn(segs []*segment, i int) ([]abortedTxn, error) {
-	entries, err := segs[i].txns.all()
+func (l *Log) abortedIn(segs []*segment, i int) ([]index.AbortedTxn, error) {
+	entries, err := segs[i].txns.All()
 	var corrupt *CorruptError
 	if !errors.As(err, &corrupt) {
 		return entries, err
@@ -84,10 +87,10 @@ func (l *Log) abortedIn(segs []*segment, i int) ([]abortedTxn, error) {
 	if err := l.rebuildTxns(segs, i); err != nil {
 		return nil, err
 	}
-	return segs[i].txns.all()
+	return segs[i].txns.All()
 }
 
 // abortedEntry is for the transaction that the last batch of ps has aborted.
-func abortedEntry(ps *producers, done endedTxn) abortedTxn {
-	return abortedTxn{producerID: done.producerID, firstOffset: done.firstOffset, lastOffset: done.lastOffset, lastStableOffset: ps.stableAfter(done)}
+func abortedEntry(ps *producers.State, done producers.EndedTxn) index.AbortedTxn {
+	return index.AbortedTxn{ProducerID: done.ProducerID, FirstOffset: done.FirstOffset, LastOffset: done.LastOffset, LastStableOffset: ps.StableAfter(done)}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestTransactionsAgainstAPlainList(t *testing.T) {
 	}
 	for seed := range uint64(10) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		cfg := DefaultLogConfig()
+		cfg := logconfig.Default()
 		cfg.SegmentBytes = 300
 		_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
 		var txns []txn

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // segmentAge knows how young the records of a segment may be, whatever the headers of their batches say. In a relaxed topic, the
@@ -88,15 +89,10 @@ func (s *segment) olderThan(ms int64, cfg *LogConfig) (judgement, error) {
 		return old, nil
 	case claimed < 0:
 		return young, nil
-	case cfg.strictBefore(ms) && !s.age.unconfirmed.Load(), s.age.checked, s.age.pos >= s.size.Load():
+	case cfg.StrictBefore(ms) && !s.age.unconfirmed.Load(), s.age.checked, s.age.pos >= s.size.Load():
 		return old, nil
 	}
 	return ageUnverified, nil
-}
-
-// strictBefore says that any batch with a wrong header came to the topic before ms, and is therefore old.
-func (c *LogConfig) strictBefore(ms int64) bool {
-	return c.Validation == Strict && 0 < c.StrictSinceMs && c.StrictSinceMs < ms
 }
 
 // examine looks into the batches of a doubtful segment until it finds a record of ms or later. It goes on where it ended
@@ -110,15 +106,15 @@ func (l *Log) examine(s *segment, ms int64) error {
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	if _, offset, _ := s.maxTs.get(); pos == 0 && l.cfg.Load().strictBefore(ms) {
-		if pos, err = s.seek(h.file, offset, l.segmentLimit(s)); err != nil {
+	defer h.Release()
+	if _, offset, _ := s.maxTs.get(); pos == 0 && l.cfg.Load().StrictBefore(ms) {
+		if pos, err = s.seek(h.File, offset, l.segmentLimit(s)); err != nil {
 			return err
 		}
 	}
 	errEnough := errors.New("enough")
 	youngest := int64(-1)
-	pos, err = scanBatches(h.file, pos, l.segmentLimit(s), func(b protocol.Batch, _ int64) error {
+	pos, err = logfile.ScanBatches(h.File, pos, l.segmentLimit(s), func(b protocol.Batch, _ int64) error {
 		if l.stopped.Load() || l.removed.Load() {
 			return errEnough
 		}

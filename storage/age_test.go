@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -19,8 +20,8 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 			for name, claim := range claims(time.Now()) {
 				t.Run(fmt.Sprint(how, " ", codec, " ", name), func(t *testing.T) {
 					now := time.Now()
-					cfg := DefaultLogConfig()
-					cfg.RetentionMs, cfg.Validation = retention.Milliseconds(), Relaxed
+					cfg := logconfig.Default()
+					cfg.RetentionMs, cfg.Validation = retention.Milliseconds(), logconfig.Relaxed
 					fsys := vfs.NewMem()
 					m, l := openCompact(t, fsys, "/d", cfg, CleanerConfig{})
 					b := claiming(codec, now, claim)
@@ -42,7 +43,7 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 						_, l = openCompact(t, fsys, "/d", cfg, CleanerConfig{})
 					}
 					if how == "after a switch" {
-						cfg.Validation, cfg.StrictSinceMs = Strict, now.UnixMilli()+1
+						cfg.Validation, cfg.StrictSinceMs = logconfig.Strict, now.UnixMilli()+1
 						l.SetConfig(cfg)
 					}
 					retain(t, l, now.Add(retention/2))
@@ -66,7 +67,7 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 // for retention.ms. It looks into each batch once.
 func TestOldRecordsThatCameLate(t *testing.T) {
 	now := time.Now()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.RetentionMs, cfg.SegmentBytes = 3600_000, 1000
 	_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
 	const batches = 40
@@ -107,7 +108,7 @@ func TestOldRecordsThatCameLate(t *testing.T) {
 // TestRecordsWithoutTimestamps are as old as they are in the log, however long ago their segment was begun.
 func TestRecordsWithoutTimestamps(t *testing.T) {
 	now := time.Now()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.RetentionMs, cfg.SegmentMs = 3600_000, 1<<40
 	_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
 	for i := range 2 {
@@ -130,7 +131,7 @@ func TestRecordsWithoutTimestamps(t *testing.T) {
 // TestStopEndsExamination: a stop does not wait until old batches were unpacked. They go after the next start.
 func TestStopEndsExamination(t *testing.T) {
 	now := time.Now()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.RetentionMs = 3600_000
 	fsys := vfs.NewMem()
 	m, l := openCompact(t, fsys, "/d", cfg, CleanerConfig{})

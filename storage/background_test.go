@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -27,7 +29,7 @@ func TestASlowDuty(t *testing.T) {
 	}
 	create := func(topic string, change func(*LogConfig)) *Log {
 		t.Helper()
-		cfg := DefaultLogConfig()
+		cfg := logconfig.Default()
 		change(&cfg)
 		l, err := m.CreateLog(TopicPartition{Topic: topic, Partition: 0}, TopicID{1}, cfg)
 		if err != nil {
@@ -42,10 +44,10 @@ func TestASlowDuty(t *testing.T) {
 	var hang, remove sync.Once
 	faulty.SetRule(func(op vfs.Op) *vfs.Fault {
 		switch {
-		case op.Kind == vfs.OpSync && strings.Contains(op.Name, recoveryPointFile):
+		case op.Kind == vfs.OpSync && strings.Contains(op.Name, format.RecoveryPointFile):
 			hang.Do(func() { close(hanging) })
 			return &vfs.Fault{Until: release}
-		case op.Kind == vfs.OpRemove && strings.HasSuffix(op.Name, deleteDirSuffix):
+		case op.Kind == vfs.OpRemove && strings.HasSuffix(op.Name, format.DeleteDirSuffix):
 			remove.Do(func() { close(removed) })
 		}
 		return nil
@@ -94,7 +96,7 @@ func TestStopInterruptsDuties(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range int32(50) {
-		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: i}, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: i}, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +108,7 @@ func TestStopInterruptsDuties(t *testing.T) {
 	reached, release := make(chan struct{}), make(chan struct{})
 	var written atomic.Int64
 	faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind != vfs.OpSync || !strings.Contains(op.Name, epochFile) {
+		if op.Kind != vfs.OpSync || !strings.Contains(op.Name, format.EpochFile) {
 			return nil
 		}
 		if written.Add(1) == 1 {
@@ -142,7 +144,7 @@ func TestUnusedEpochs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,10 +2,13 @@ package storage
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // cleanJob is what a clean of a log would do.
@@ -160,16 +163,71 @@ func (s *segment) firstTimestamp() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer h.release()
+	defer h.Release()
 	size := s.size.Load() // a truncation may shorten the file until the handle is held
 	if size == 0 {
 		return -1, nil
 	}
-	r := newHeaderReader(h.file, size)
-	defer r.free()
+	r := logfile.NewHeaderReader(h.File, size)
+	defer r.Free()
 	var b protocol.Batch
-	if b, _, err = r.header(0); err != nil {
+	if b, _, err = r.Header(0); err != nil {
 		return 0, err
 	}
 	return b.MaxTimestamp(), nil
+}
+
+// planRemovals turns a job that is not due into a rewrite of the clean segments below end, if min.cleanable.dirty.ratio of their bytes
+// can go, or if a tombstone or a marker could have gone max.compaction.lag.ms ago. Such a job has no dirty part, so the clean offsets of
+// all replicas keep the pace that new records set.
+func (j *cleanJob) planRemovals(segs []*segment, end, nowMs int64) {
+	l := j.log
+	cfg, notes := l.cfg.Load(), l.notes.Load()
+	if len(notes.Waiting) == 0 {
+		return
+	}
+	start, below := l.start.Load(), min(end, l.removalLimits(cfg, true, nowMs).RemoveBelow)
+	for _, run := range notes.Waiting {
+		if start < run.End && run.End <= below {
+			j.removable += run.Bytes
+		}
+	}
+	var size int64
+	for _, s := range segs {
+		size += s.size.Load()
+	}
+	if !j.due() && (j.removable > int64(cfg.MinCleanableRatio*float64(size)) || l.hasOverdueRemoval(end, nowMs)) {
+		j.from, j.upTo, j.removes = end, end, true
+	}
+}
+
+// hasOverdueRemoval says whether a tombstone or a marker below end has been removable for max.compaction.lag.ms. That wait spares a busy
+// log any additional clean. Only the runs count that a clean up to end replaces, or the log would stay due.
+func (l *Log) hasOverdueRemoval(end, nowMs int64) bool {
+	cfg := l.cfg.Load()
+	if cfg.MaxCompactionLagMs >= nowMs {
+		return false
+	}
+	start, below := l.start.Load(), l.removalLimits(cfg, true, nowMs-cfg.MaxCompactionLagMs).RemoveBelow
+	return slices.ContainsFunc(l.notes.Load().Waiting, func(run cleaner.WaitingRun) bool {
+		return start < run.End && run.End <= end && run.FirstEnd <= below
+	})
+}
+
+// planCopiedRecords makes a log due that has copied records which its leader had already compacted. They are smaller than what
+// the leader cleaned, so they may neither fill a segment nor reach the dirty ratio, and the log would hold back the tombstones of
+// all replicas for good. Each clean rewrites the whole log, so the log is not due before one clean can reach the end of these records,
+// which min.compaction.lag.ms may delay. activeBase is the base of the active segment.
+//
+// A full follower stops copying before the basis, and only a clean gives it the room to continue. So it cleans what it has.
+func (j *cleanJob) planCopiedRecords(activeBase int64) {
+	l := j.log
+	basis := l.notes.Load().CopiedBasis
+	if l.Full() != nil {
+		basis = min(basis, l.decidedBelow())
+	}
+	if j.state != nil && basis > max(j.state.Clean, l.start.Load()) && basis <= l.decidedBelow() {
+		j.overdue = j.overdue || basis <= j.upTo
+		j.prepares = j.prepares || basis > activeBase
+	}
 }

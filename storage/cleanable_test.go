@@ -9,6 +9,7 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -100,8 +101,8 @@ func TestAFullFollowerCleansBeforeItHasReachedTheBasis(t *testing.T) {
 	must(t, r.l.ChangeCompaction(func(s agreed.State) agreed.State { s.Basis.Offset = r.end + 100; return s }))
 	r.putNewKeys(1, nil)
 	r.wantCleans("with room", 0)
-	r.l.dir.space = newDirSpace(r.l.Dir(), spaceOptions{fs: &fullVolume{r.fs}, limits: &r.m.spaceLimits, running: &r.m.started, now: time.Now})
-	_ = watchFS(&fullVolume{r.fs}, []*dirSpace{r.l.dir.space}).MkdirAll(r.l.Dir()) // fails, which makes the directory full
+	r.l.dir.space = space.NewDir(r.l.Dir(), space.Options{FS: &fullVolume{r.fs}, Limits: &r.m.spaceLimits, Running: &r.m.started, Now: time.Now})
+	_ = space.WatchFS(&fullVolume{r.fs}, []*space.Dir{r.l.dir.space}).MkdirAll(r.l.Dir()) // fails, which makes the directory full
 	if r.m.Clean(r.now); r.l.Compaction().Clean != r.end {
 		t.Errorf("%+v, the log ends at %d", r.l.Compaction(), r.end)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -24,7 +25,7 @@ func TestACleanWithoutFileDescriptorsLeavesTheDirectoryOnline(t *testing.T) {
 		}
 		m.AwaitIdle()
 		fs.SetRule(func(op vfs.Op) *vfs.Fault {
-			if strings.HasPrefix(path.Base(op.Name), compactionFile) {
+			if strings.HasPrefix(path.Base(op.Name), format.CompactionFile) {
 				return &vfs.Fault{Err: syscall.EMFILE}
 			}
 			return nil

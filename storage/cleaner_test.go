@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -40,16 +42,16 @@ func openDirty(t *testing.T, fs vfs.FS, n int) (m *Manager, due []*Log, empty *L
 }
 
 func writesCheckpoint(op vfs.Op, file string) bool {
-	return op.Kind == vfs.OpCreate && path.Base(op.Name) == file+tmpSuffix
+	return op.Kind == vfs.OpCreate && path.Base(op.Name) == file+format.TmpSuffix
 }
 
 func beginsCleanSegment(op vfs.Op) bool {
-	return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, cleanedSuffix)
+	return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, format.CleanedSuffix)
 }
 
 func cleanerCheckpoint(t *testing.T, fs vfs.FS) map[TopicPartition]int64 {
 	t.Helper()
-	offsets, err := readOffsets(fs, "/data/"+cleanerFile)
+	offsets, err := format.ReadOffsets(fs, "/data/"+format.CleanerFile)
 	if err != nil {
 		t.Error(err)
 	}
@@ -72,15 +74,15 @@ func TestCostOfACleanerRound(t *testing.T) {
 				return math.MaxInt64
 			})
 		}
-		busy.SetConfig(DefaultLogConfig())
+		busy.SetConfig(logconfig.Default())
 		var recoveryWrites, cleanerWrites int
 		disk.SetRule(func(op vfs.Op) *vfs.Fault {
 			switch {
 			case op.Kind == vfs.OpRead && strings.HasPrefix(op.Name, "/data/t-"):
 				reads++
-			case writesCheckpoint(op, recoveryPointFile):
+			case writesCheckpoint(op, format.RecoveryPointFile):
 				recoveryWrites++
-			case writesCheckpoint(op, cleanerFile):
+			case writesCheckpoint(op, format.CleanerFile):
 				cleanerWrites++
 			}
 			return nil
@@ -125,7 +127,7 @@ func TestLongCleanerRound(t *testing.T) {
 			return math.MaxInt64
 		})
 	}
-	if n := m.cleaner.round(t.Context(), func() time.Time { return now }); n != 4 || order[1] != late {
+	if n := m.cleaner.Round(t.Context(), func() time.Time { return now }); n != 4 || order[1] != late {
 		t.Errorf("%d logs cleaned, and the second was %s", n, order[1].tp)
 	}
 }
@@ -205,7 +207,7 @@ func TestBeforeTheCleanerCheckpoint(t *testing.T) {
 func TestHungDiskStopsCompactionOnlyThere(t *testing.T) {
 	for name, hangs := range map[string]func(vfs.Op) bool{
 		"a clean":      beginsCleanSegment,
-		"a checkpoint": func(op vfs.Op) bool { return writesCheckpoint(op, cleanerFile) },
+		"a checkpoint": func(op vfs.Op) bool { return writesCheckpoint(op, format.CleanerFile) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -2,10 +2,16 @@ package storage
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"path"
 	"sync"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // flushesAtOnce is how many logs of one directory Close flushes side by side. Who flushes waits for the disk and not for a
@@ -23,7 +29,7 @@ func (m *Manager) Close(ctx context.Context) error {
 	if !m.stopLogChanges() {
 		return nil
 	}
-	m.cleaner.stop()
+	m.cleaner.Stop()
 	m.background.stop()
 	m.stamper.stop()
 	defer m.unlock()
@@ -31,7 +37,7 @@ func (m *Manager) Close(ctx context.Context) error {
 	logs := m.Logs()
 	err := closeLogs(ctx, logs)
 	unfinished := err != nil
-	marker := cleanShutdown{BrokerEpoch: m.brokerEpoch.Load(), digest: digestOf(logs)}
+	marker := format.CleanShutdown{BrokerEpoch: m.brokerEpoch.Load(), Digest: digestOf(logs)}
 	for _, d := range m.dirs {
 		if d.err() != nil {
 			// What was in it may be gone for good, and it need not be among the
@@ -101,11 +107,11 @@ func closeLogs(ctx context.Context, logs []*Log) error {
 	return errors.Join(errs...)
 }
 
-func (m *Manager) markClean(erasing context.Context, d *logDir, marker cleanShutdown) error {
-	if err := d.journal.retire(erasing); err != nil {
+func (m *Manager) markClean(erasing context.Context, d *logDir, marker format.CleanShutdown) error {
+	if err := d.journal.Retire(erasing); err != nil {
 		return err
 	}
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile} {
 		if err := m.checkpoint(d, file); err != nil {
 			return err
 		}
@@ -114,10 +120,10 @@ func (m *Manager) markClean(erasing context.Context, d *logDir, marker cleanShut
 		m.opts.Log.Warn().Str("dir", d.path).Strs("logs", logs).Msg("each shutdown counts as unclean until the linked disks of these logs are mounted, or their links are removed")
 		return nil
 	}
-	if err := d.startNotes.remove(); err != nil {
+	if err := d.startNotes.Remove(); err != nil {
 		return err
 	}
-	return writeFileAtomic(d.fs, path.Join(d.path, cleanShutdownFile), formatCleanShutdown(marker))
+	return vfs.WriteFileAtomic(d.fs, path.Join(d.path, format.CleanShutdownFile), format.EncodeCleanShutdown(marker))
 }
 
 // neverUsed says that the log was made since the start and that nothing of it is durable or has to be: it holds no
@@ -144,7 +150,7 @@ func (l *Log) close() error {
 			return l.dir.fail(err)
 		}
 		l.active.finishTimes()
-		snapshot = l.producers.snapshot()
+		snapshot = l.producers.Snapshot()
 	}
 	l.mu.Unlock()
 	if err := l.finishRolls(); err != nil {
@@ -180,5 +186,30 @@ func (l *Log) trimActive() error {
 	if err := l.fs.Insist(l.active.trim); err != nil {
 		return err
 	}
-	return syncPath(l.fs, l.active.name(logSuffix))
+	return vfs.SyncPath(l.fs, l.active.name(format.LogSuffix))
+}
+
+func digestOf(sorted []*Log) format.Digest {
+	hash, ends := sha256.New(), int64(0)
+	for _, l := range sorted {
+		if end := l.LogEndOffset(); end > 0 {
+			hash.Write(fmt.Appendln(nil, l.tp, l.ID(), end))
+			ends += end
+		}
+	}
+	return format.Digest{Hash: hex.EncodeToString(hash.Sum(nil)[:16]), Ends: ends}
+}
+
+// compareDigest withdraws the proof of a clean shutdown if the logs are not those that it left. That counts as a loss
+// unless they have grown. Markers of Kafka and of earlier releases have no digest.
+func (m *Manager) compareDigest() {
+	left := m.dirs[0].digest
+	if m.PreviousBrokerEpoch() < 0 || left.Hash == "" {
+		return
+	}
+	if found := digestOf(m.Logs()); found != left {
+		m.opts.Log.Warn().Msg("the logs are not those that the broker had when it stopped: its replicas do not count as complete")
+		m.dirs[0].epoch = -1
+		m.shortened.Store(found.Ends <= left.Ends)
+	}
 }

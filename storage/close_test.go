@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,8 +33,10 @@ func (d busyDisk) file(f vfs.File, err error) (vfs.File, error) {
 	return busyFile{f, d.fsync}, nil
 }
 
-func (d busyDisk) Create(name string) (vfs.File, error)       { return d.file(d.FS.Create(name)) }
-func (d busyDisk) Open(name string) (vfs.File, error)         { return d.file(d.FS.Open(name)) }
+func (d busyDisk) Create(name string) (vfs.File, error) { return d.file(d.FS.Create(name)) }
+
+func (d busyDisk) Open(name string) (vfs.File, error) { return d.file(d.FS.Open(name)) }
+
 func (d busyDisk) OpenOrCreate(name string) (vfs.File, error) { return d.file(d.FS.OpenOrCreate(name)) }
 
 func (d busyDisk) SyncDir(dir string) error {
@@ -57,7 +60,7 @@ func TestCloseOnABusyDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range int32(1200) {
-			l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: i}, TopicID{1}, DefaultLogConfig())
+			l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: i}, TopicID{1}, logconfig.Default())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +102,7 @@ func TestFirstFlushAfterACleanStop(t *testing.T) {
 	for stops := 1; stops <= 2; stops++ {
 		mem := vfs.NewMem()
 		m := open(mem)
-		if _, err := m.CreateLog(tp, id, DefaultLogConfig()); err != nil {
+		if _, err := m.CreateLog(tp, id, logconfig.Default()); err != nil {
 			t.Fatal(err)
 		}
 		for range stops {
@@ -108,7 +111,7 @@ func TestFirstFlushAfterACleanStop(t *testing.T) {
 			}
 			m = open(mem)
 		}
-		l, err := m.CreateLog(tp, id, DefaultLogConfig())
+		l, err := m.CreateLog(tp, id, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -158,11 +161,11 @@ func TestFirstFlushAfterAnInterruptedCreation(t *testing.T) {
 			return nil
 		}))
 		left.Store(int64(step))
-		_, err := killed.CreateLog(tp, id, DefaultLogConfig())
+		_, err := killed.CreateLog(tp, id, logconfig.Default())
 		interrupted = err != nil
 		left.Store(0)
 
-		l, err := open(sharedLocks{mem}).CreateLog(tp, id, DefaultLogConfig())
+		l, err := open(sharedLocks{mem}).CreateLog(tp, id, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,18 +2,20 @@ package storage
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"math"
 	"time"
 
 	bulk "github.com/gregor-broker/gregor/internal/background"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // Compaction of a log: the records of the dirty part, from where the last clean ended up to the first segment that may not
-// be cleaned, go into an offsetMap. Then all segments below are written anew, without the records that have a later one in
+// be cleaned, go into an cleaner.OffsetMap. Then all segments below are written anew, without the records that have a later one in
 // the map, several small ones into one, the oldest first. No offset changes; readers that come to a gap go on behind it.
 //
 //	  clean                     dirty                  not to be cleaned
@@ -30,33 +32,12 @@ type compaction struct {
 	job    cleanJob
 	now    time.Time
 	cfg    *LogConfig
-	env    compactEnv
-	result compactionResult
+	env    cleaner.Env
+	result cleaner.Result
 	// computing has a turn only during a scan, because large batches of producers wait for the same turns.
 	computing bulk.Job
 	// untilStep is the number of bytes before the next step of computing.
 	untilStep int
-}
-
-// compactEnv is what a clean needs of the cleaner.
-type compactEnv struct {
-	ctx        context.Context // ends the clean
-	dedupeSize int64           // bytes
-	loadFactor float64
-	ioBuffer   int64
-	throttle   func(ctx context.Context, n int) error
-	// progress says that the disk responds, during work on many segments that neither reads nor writes records.
-	progress func()
-}
-
-// compactionResult is what was done.
-type compactionResult struct {
-	from, end              int64 // of the dirty part; everything below end is clean
-	recordsRead, kept      int64
-	bytesRead, bytesKept   int64
-	unreadable             int64 // batches
-	mapUtilization         float64
-	segmentsIn, segmentsUp int
 }
 
 // errSuperseded says that the log has changed under a clean (truncated, deleted, closed), or is not ready for it: no harm
@@ -77,22 +58,22 @@ func (c *compaction) run() error {
 	if err != nil {
 		return err
 	}
-	keys, err := c.mapKeys(segs[:n], newTxnFilter(aborted))
+	keys, err := c.mapKeys(segs[:n], cleaner.NewTxnFilter(aborted))
 	if err != nil {
 		return err
 	}
-	if keys.last < c.job.from && !c.job.removes {
-		return errMapTooSmall
+	if keys.Last < c.job.from && !c.job.removes {
+		return cleaner.ErrMapTooSmall
 	}
-	c.result.mapUtilization = keys.utilization()
+	c.result.MapUtilization = keys.Utilization()
 	if err := c.beginRules(); err != nil {
 		return err
 	}
-	n = floorSegment(segs[:n], keys.last) + 1
-	f := &batchFilter{
-		keys: keys, txns: newTxnFilter(aborted), producers: c.l.lastOfProducers(), upTo: c.job.upTo,
-		limits: c.l.removalLimits(c.cfg, c.job.state != nil, c.now.UnixMilli()), cfg: c.cfg, inflater: c.l.inflater,
-		epoch: epochBeforeFirstBatch(c.l.LatestEpoch()),
+	n = floorSegment(segs[:n], keys.Last) + 1
+	f := &cleaner.Filter{
+		Keys: keys, Txns: cleaner.NewTxnFilter(aborted), Producers: c.l.lastOfProducers(), UpTo: c.job.upTo,
+		Limits: c.l.removalLimits(c.cfg, c.job.state != nil, c.now.UnixMilli()), Cfg: c.cfg, Inflater: c.l.inflater,
+		Epoch: cleaner.EpochBeforeFirstBatch(c.l.LatestEpoch()),
 	}
 	groups, err := groupSegments(segs[:n], segs[n].base, c.cfg)
 	if err != nil {
@@ -103,9 +84,9 @@ func (c *compaction) run() error {
 			return err
 		}
 	}
-	c.result.end = keys.last + 1
-	c.result.recordsRead, c.result.kept, c.result.unreadable = f.read, f.kept, f.unreadable
-	return c.endRules(f.waiting.runs)
+	c.result.End = keys.Last + 1
+	c.result.RecordsRead, c.result.Kept, c.result.Unreadable = f.Read, f.Kept, f.Unreadable
+	return c.endRules(f.Waiting.Runs)
 }
 
 // makeDurable flushes what is going to be cleaned and makes sure that the durable recovery point is not below its end: above
@@ -129,7 +110,7 @@ func (c *compaction) makeDurable() error {
 	if l.recoveryPoint.Load() < c.job.upTo {
 		return errSuperseded
 	}
-	if l.dir.hasCheckpointed(recoveryPointFile, l.tp, c.job.upTo) {
+	if l.dir.hasCheckpointed(format.RecoveryPointFile, l.tp, c.job.upTo) {
 		return nil // one write serves all logs of the directory
 	}
 	return l.checkpointRecovery()
@@ -165,30 +146,30 @@ func (l *Log) unchangedSince(truncations int64) error {
 func (c *compaction) step(n int) error {
 	c.computing.Pause()
 	c.untilStep = 0
-	if err := c.env.ctx.Err(); err != nil {
+	if err := c.env.Ctx.Err(); err != nil {
 		return err
 	}
 	if c.l.removed.Load() {
 		return errSuperseded
 	}
-	return c.env.throttle(c.env.ctx, n)
+	return c.env.Throttle(c.env.Ctx, n)
 }
 
 // lastOfProducers tells for every known producer what the log must not forget.
-func (l *Log) lastOfProducers() map[int64]lastOfProducer {
+func (l *Log) lastOfProducers() map[int64]cleaner.LastOfProducer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make(map[int64]lastOfProducer, l.producers.count())
-	for p := range l.producers.all {
-		out[p.ProducerID] = lastOfProducer{dataOffset: p.LastOffset, epoch: p.ProducerEpoch, timestamp: p.LastTimestamp}
+	out := make(map[int64]cleaner.LastOfProducer, l.producers.Count())
+	for p := range l.producers.All {
+		out[p.ProducerID] = cleaner.LastOfProducer{DataOffset: p.LastOffset, Epoch: p.ProducerEpoch, Timestamp: p.LastTimestamp}
 	}
 	return out
 }
 
 // mapKeys makes the map of the dirty part, or as much as it takes.
-func (c *compaction) mapKeys(segs []*segment, txns *txnFilter) (*offsetMap, error) {
-	keys := newOffsetMap(c.env.dedupeSize, c.env.loadFactor, c.job.upTo-c.job.from)
-	keys.last = c.job.from - 1
+func (c *compaction) mapKeys(segs []*segment, txns *cleaner.TxnFilter) (*cleaner.OffsetMap, error) {
+	keys := cleaner.NewOffsetMap(c.env.DedupeSize, c.env.LoadFactor, c.job.upTo-c.job.from)
+	keys.Last = c.job.from - 1
 	first := max(floorSegment(segs, c.job.from), 0)
 	for i, s := range segs[first:] {
 		end := c.job.upTo
@@ -199,39 +180,39 @@ func (c *compaction) mapKeys(segs []*segment, txns *txnFilter) (*offsetMap, erro
 		if err != nil || full {
 			return keys, err
 		}
-		keys.last = end - 1 // also if the last records are gone
+		keys.Last = end - 1 // also if the last records are gone
 	}
 	return keys, nil
 }
 
-func (c *compaction) mapSegment(keys *offsetMap, s *segment, txns *txnFilter) (full bool, err error) {
+func (c *compaction) mapSegment(keys *cleaner.OffsetMap, s *segment, txns *cleaner.TxnFilter) (full bool, err error) {
 	h, pos, err := c.openAt(s, c.job.from)
 	if err != nil {
 		return false, err
 	}
-	defer h.release()
-	err = c.scan(h.file, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
-		return corruptAt(keys.addBatch(b, c.job.from, txns, c.l.inflater), h.file, pos)
+	defer h.Release()
+	err = c.scan(h.File, pos, s.size.Load(), func(b protocol.Batch, pos int64) error {
+		return corruptAt(keys.AddBatch(b, c.job.from, txns, c.l.inflater), h.File, pos)
 	})
-	if errors.Is(err, errMapFull) {
+	if errors.Is(err, cleaner.ErrMapFull) {
 		return true, nil
 	}
 	return false, err
 }
 
 // openAt opens a segment for reading from the batch with offset on, or from its first.
-func (c *compaction) openAt(s *segment, offset int64) (h *handle, pos int64, err error) {
+func (c *compaction) openAt(s *segment, offset int64) (h *logfile.Handle, pos int64, err error) {
 	h, err = s.acquire()
-	if errors.Is(err, errGone) {
+	if errors.Is(err, logfile.ErrGone) {
 		err = errSuperseded
 	}
 	if err != nil {
 		return nil, 0, err
 	}
-	if pos, err = s.seek(h.file, offset-1, s.size.Load()); err != nil {
-		h.release()
+	if pos, err = s.seek(h.File, offset-1, s.size.Load()); err != nil {
+		h.Release()
 	}
-	if errors.Is(err, errGone) {
+	if errors.Is(err, logfile.ErrGone) {
 		err = errSuperseded
 	}
 	return h, pos, err
@@ -241,7 +222,7 @@ func (c *compaction) openAt(s *segment, offset int64) (h *handle, pos int64, err
 func (c *compaction) scan(file vfs.File, from, to int64, visit func(b protocol.Batch, pos int64) error) error {
 	const stepBytes = 32 << 10
 	defer c.computing.End()
-	_, err := scanChunks(file, from, to, c.env.ioBuffer, c.stepReading, func(b protocol.Batch, pos int64) error {
+	_, err := logfile.ScanChunks(file, from, to, c.env.IOBuffer, c.stepReading, func(b protocol.Batch, pos int64) error {
 		if c.untilStep <= 0 {
 			c.computing.Step()
 			c.untilStep = stepBytes
@@ -253,7 +234,7 @@ func (c *compaction) scan(file vfs.File, from, to int64, visit func(b protocol.B
 }
 
 func (c *compaction) stepReading(n int) error {
-	c.result.bytesRead += int64(n)
+	c.result.BytesRead += int64(n)
 	return c.step(n)
 }
 
@@ -280,7 +261,7 @@ func groupSegments(segs []*segment, end int64, cfg *LogConfig) ([][]*segment, er
 		if i+1 < len(segs) {
 			next = segs[i+1].base
 		}
-		ssize, soff, stimes := s.size.Load(), int64(s.offsets.size()), int64(s.times.size())
+		ssize, soff, stimes := s.size.Load(), int64(s.offsets.Size()), int64(s.times.Size())
 		if g := len(groups) - 1; g >= 0 && size+ssize <= cfg.SegmentBytes &&
 			offsets+soff <= int64(cfg.SegmentIndexBytes) && times+stimes <= int64(cfg.SegmentIndexBytes) &&
 			(ssize == 0 || next-1-groups[g][0].base <= math.MaxInt32) {
@@ -295,17 +276,17 @@ func groupSegments(segs []*segment, end int64, cfg *LogConfig) ([][]*segment, er
 }
 
 // cleanGroup writes what stays of some segments into new segments and puts those in their place.
-func (c *compaction) cleanGroup(f *batchFilter, group []*segment) error {
+func (c *compaction) cleanGroup(f *cleaner.Filter, group []*segment) error {
 	for _, s := range group {
 		h, err := s.acquire() // so that a truncation leaves the files alone
-		if errors.Is(err, errGone) {
+		if errors.Is(err, logfile.ErrGone) {
 			return errSuperseded
 		}
 		if err != nil {
 			return err
 		}
-		defer h.release()
-		c.env.progress()
+		defer h.Release()
+		c.env.Progress()
 	}
 	w := &replacement{c: c, old: group, end: group[0].base}
 	err := w.startSegment()
@@ -313,7 +294,7 @@ func (c *compaction) cleanGroup(f *batchFilter, group []*segment) error {
 		err = c.fill(w, f, group)
 	}
 	if err == nil {
-		err = w.finish(f.txns.takeEntries())
+		err = w.finish(f.Txns.TakeEntries())
 	}
 	if err == nil {
 		err = c.replaceSegments(group, w.segs)
@@ -322,24 +303,24 @@ func (c *compaction) cleanGroup(f *batchFilter, group []*segment) error {
 		w.discard()
 		return err
 	}
-	c.result.segmentsIn += len(group)
-	c.result.segmentsUp += len(w.segs)
+	c.result.SegmentsIn += len(group)
+	c.result.SegmentsUp += len(w.segs)
 	for _, s := range w.segs {
-		c.result.bytesKept += s.size.Load()
+		c.result.BytesKept += s.size.Load()
 	}
 	return nil
 }
 
-func (c *compaction) fill(w *replacement, f *batchFilter, group []*segment) error {
+func (c *compaction) fill(w *replacement, f *cleaner.Filter, group []*segment) error {
 	for _, s := range group {
 		h, _, err := c.openAt(s, s.base)
 		if err != nil {
 			return err
 		}
-		err = c.scan(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
-			return corruptAt(w.add(f, b), h.file, pos)
+		err = c.scan(h.File, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
+			return corruptAt(w.add(f, b), h.File, pos)
 		})
-		h.release()
+		h.Release()
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -16,7 +18,7 @@ import (
 // What the clean knows of them is of the log before.
 func TestCleanOfATruncatedLog(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.MinCleanableRatio = true, false, 3000, 0
 	m, l := openCompact(t, disk, "/d", cfg, CleanerConfig{})
 	value := func(s string, i int) []byte { return fmt.Append(nil, s, i, strings.Repeat("x", 900)) }
@@ -25,7 +27,7 @@ func TestCleanOfATruncatedLog(t *testing.T) {
 	}
 	m.AwaitIdle()
 	reached, release := holdOps(disk, func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, cleanedSuffix)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, format.CleanedSuffix)
 	})
 	done := make(chan struct{})
 	go func() {
@@ -74,7 +76,7 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 	}
 	m.AwaitIdle()
 	reached, release := holdOps(disk, func(op vfs.Op) bool {
-		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, cleanedSuffix)
+		return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, format.CleanedSuffix)
 	})
 	done := make(chan struct{})
 	go func() {
@@ -85,7 +87,7 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 	must(t, l.TruncateTo((*l.segs.Load())[1].base+1))
 	var failed atomic.Bool
 	disk.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, logSuffix) && !failed.Swap(true) {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, format.LogSuffix) && !failed.Swap(true) {
 			return &vfs.Fault{Err: io.ErrUnexpectedEOF}
 		}
 		return nil
@@ -109,7 +111,7 @@ func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
 	}
 	m.AwaitIdle()
 	reached, release := holdOps(disk, func(op vfs.Op) bool {
-		return op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Name, logSuffix)
+		return op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Name, format.LogSuffix)
 	})
 	l.hw.Store(1) // no stray is needed, so the file is shortened in place
 	truncated, read := make(chan error), make(chan error)

@@ -14,6 +14,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -68,7 +71,7 @@ func readLogs(t *testing.T, dir string) map[string][]byte {
 func lastBase(files map[string][]byte) int64 {
 	last := int64(-1)
 	for name := range files {
-		if base, suffix, _ := parseFileName(name); suffix == logSuffix {
+		if base, suffix, _ := format.ParseFileName(name); suffix == format.LogSuffix {
 			last = max(last, base)
 		}
 	}
@@ -79,7 +82,7 @@ func lastBase(files map[string][]byte) int64 {
 func horizonOf(files map[string][]byte) int64 {
 	last := int64(0)
 	for name, data := range files {
-		for strings.HasSuffix(name, logSuffix) && len(data) > 0 {
+		for strings.HasSuffix(name, format.LogSuffix) && len(data) > 0 {
 			b, rest, err := protocol.NextBatch(data)
 			if err != nil {
 				panic(err)
@@ -104,11 +107,11 @@ func cleanFiles(t *testing.T, files map[string][]byte, cleaned, nowMs int64) map
 	for name, data := range files {
 		put(t, mem, dir+"/"+name, data)
 	}
-	put(t, mem, "/data/"+recoveryPointFile, formatOffsets(map[TopicPartition]int64{compactPartition: lastBase(files)}))
+	put(t, mem, "/data/"+format.RecoveryPointFile, format.EncodeOffsets(map[TopicPartition]int64{compactPartition: lastBase(files)}))
 	if cleaned >= 0 {
-		put(t, mem, "/data/"+cleanerFile, formatOffsets(map[TopicPartition]int64{compactPartition: cleaned}))
+		put(t, mem, "/data/"+format.CleanerFile, format.EncodeOffsets(map[TopicPartition]int64{compactPartition: cleaned}))
 	}
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.MinCleanableRatio = true, false, 1100, 3000, 0
 	m, err := Open(Options{FS: mem, Dirs: []string{"/data"}, Log: zerolog.Nop(), Defaults: cfg, NodeID: 1})
 	if err != nil {
@@ -128,7 +131,7 @@ func cleanFiles(t *testing.T, files map[string][]byte, cleaned, nowMs int64) map
 		t.Fatal(err)
 	}
 	for _, in := range infos {
-		if out[in.Name], err = readFile(mem, dir+"/"+in.Name, 1<<20); err != nil {
+		if out[in.Name], err = format.ReadFile(mem, dir+"/"+in.Name, 1<<20); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -140,7 +143,7 @@ func batchesWithoutKeys(t *testing.T, files map[string][]byte) map[int64][]byte 
 	t.Helper()
 	found := map[int64][]byte{}
 	for name, data := range files {
-		for strings.HasSuffix(name, logSuffix) && len(data) > 0 {
+		for strings.HasSuffix(name, format.LogSuffix) && len(data) > 0 {
 			b, rest, err := protocol.NextBatch(data)
 			if err == nil {
 				err = eachRecord(b, func(r protocol.Record) {
@@ -164,17 +167,17 @@ func describeLogs(t *testing.T, files map[string][]byte, except map[int64][]byte
 	t.Helper()
 	var out strings.Builder
 	for base := int64(0); base <= lastBase(files); base++ {
-		data, ok := files[fileName(base, logSuffix)]
+		data, ok := files[format.FileName(base, format.LogSuffix)]
 		if !ok {
 			continue
 		}
 		fmt.Fprintf(&out, "segment %d\n", base)
-		entries, err := parseTxnIndex("", files[fileName(base, txnSuffix)])
+		entries, err := index.ParseAborted("", files[format.FileName(base, format.TxnSuffix)])
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			fmt.Fprintf(&out, "  aborted: producer %d, %d to %d, stable %d\n", e.producerID, e.firstOffset, e.lastOffset, e.lastStableOffset)
+			fmt.Fprintf(&out, "  aborted: producer %d, %d to %d, stable %d\n", e.ProducerID, e.FirstOffset, e.LastOffset, e.LastStableOffset)
 		}
 		for len(data) > 0 {
 			b, rest, err := protocol.NextBatch(data)

@@ -14,6 +14,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/inflate"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/producers"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -57,7 +61,7 @@ type compactRecord struct {
 var compactPartition = TopicPartition{Topic: "compacted", Partition: 0}
 
 func newCompactRig(pick func(int) int) *compactRig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete = true, false
 	cfg.SegmentBytes = int64(400 + pick(2000))
 	cfg.IndexIntervalBytes = int32(1 + pick(500))
@@ -70,7 +74,7 @@ func newCompactRig(pick func(int) int) *compactRig {
 		cfg.MaxCompactionLagMs = 9000
 	}
 	cfg.LogAppendTime = pick(4) == 0
-	opts := CleanerConfig{IOBufferBytes: 2048, DedupeBufferBytes: mapSlotSize * int64(6+pick(3)*20)}
+	opts := CleanerConfig{IOBufferBytes: 2048, DedupeBufferBytes: cleaner.BytesPerKey * int64(6+pick(3)*20)}
 	return &compactRig{
 		pick: pick, cfg: cfg, opts: opts, now: time.UnixMilli(1_700_000_000_000),
 		seq: map[int64]int32{}, open: map[int64]bool{}, txn: map[int64]int{}, fate: map[string]bool{},
@@ -251,7 +255,7 @@ func consume(data []byte, from int64, aborted []AbortedTxn) (next int64, out []c
 
 // eachRecord calls f for every record of a batch.
 func eachRecord(b protocol.Batch, f func(protocol.Record)) error {
-	plain, err := protocol.Decompress(nil, b.Codec(), b.Payload(), decompressLimit)
+	plain, err := protocol.Decompress(nil, b.Codec(), b.Payload(), inflate.StoredLimit)
 	if err != nil || b.Count() == 0 {
 		return err
 	}
@@ -342,13 +346,13 @@ func (r *compactRig) compare(got []compactRecord, stable, cleaned int64) error {
 // checkProducers has recovery make the producers anew from nothing but the batches, and compares what matters.
 func (r *compactRig) checkProducers() error {
 	want := r.l.ActiveProducers()
-	ps := newProducers()
+	ps := producers.New()
 	for _, s := range *r.l.segs.Load() {
 		if err := r.l.replaySegment(ps, s, 0, r.end, nil); err != nil {
 			return err
 		}
 	}
-	got := ps.list()
+	got := ps.List()
 	if len(got) != len(want) {
 		return fmt.Errorf("%d producers, should be %d", len(got), len(want))
 	}

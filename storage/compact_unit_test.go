@@ -14,18 +14,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 func compactConfig(segmentBytes int64) LogConfig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.MinCleanableRatio = true, false, segmentBytes, 0
 	return cfg
 }
@@ -145,7 +147,7 @@ func TestReadsDuringCompaction(t *testing.T) {
 	cfg := compactConfig(4000)
 	cfg.FileDeleteDelayMs = 0
 	m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{
-		Threads: 2, Backoff: time.Millisecond, DedupeBufferBytes: 100 * mapSlotSize, IOBufferBytes: 4096,
+		Threads: 2, Backoff: time.Millisecond, DedupeBufferBytes: 100 * cleaner.BytesPerKey, IOBufferBytes: 4096,
 	})
 	m.Start()
 	var wg sync.WaitGroup
@@ -205,7 +207,7 @@ func TestUncleanableLog(t *testing.T) {
 		appendKeyed(t, other, []byte{1}, []byte(fmt.Sprint(i, " of very many")))
 	}
 	m.AwaitIdle()
-	spoilByte(t, fs, "/data/__consumer_offsets-7/"+fileName(0, logSuffix), 200)
+	spoilByte(t, fs, "/data/__consumer_offsets-7/"+format.FileName(0, format.LogSuffix), 200)
 	before, segments := l.Size(), l.Segments()
 	if n := m.Clean(time.Now()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)
@@ -233,7 +235,7 @@ func TestUncleanableLog(t *testing.T) {
 // TestDedupeBufferTooSmall: a batch with more keys than the map takes makes the log uncleanable instead of being tried for
 // ever.
 func TestDedupeBufferTooSmall(t *testing.T) {
-	m, l := openCompact(t, vfs.NewMem(), "/data", compactConfig(2000), CleanerConfig{DedupeBufferBytes: 4 * mapSlotSize})
+	m, l := openCompact(t, vfs.NewMem(), "/data", compactConfig(2000), CleanerConfig{DedupeBufferBytes: 4 * cleaner.BytesPerKey})
 	for range 20 {
 		if _, err := l.AppendAsLeader(testBatch(20, 1, 10), AppendOptions{Version: 9}); err != nil {
 			t.Fatal(err)
@@ -270,66 +272,6 @@ func TestCompactAndDelete(t *testing.T) {
 	}
 }
 
-func TestOffsetMap(t *testing.T) {
-	m := newOffsetMap(1<<20, 0.9, 1000)
-	if len(m.slots) < 1500 || len(m.slots) > 1510 {
-		t.Errorf("%d slots for 1000 records", len(m.slots))
-	}
-	for i := range int64(1000) {
-		if !m.put(m.hasher.hash(fmt.Append(nil, i%700)), i) {
-			t.Fatal("full at", i)
-		}
-	}
-	for i := range int64(800) {
-		want := int64(-1)
-		if i < 300 {
-			want = i + 700
-		} else if i < 700 {
-			want = i
-		}
-		if got := m.get(m.hasher.hash(fmt.Append(nil, i))); got != want {
-			t.Errorf("key %d is at %d, want %d", i, got, want)
-		}
-	}
-	small := newOffsetMap(10*mapSlotSize, 0.9, 1000)
-	n := 0
-	for small.put(small.hasher.hash(fmt.Append(nil, n)), 1) {
-		n++
-	}
-	if n != 9 || small.utilization() != 1 || !small.put(small.hasher.hash([]byte("0")), 2) || small.get(small.hasher.hash([]byte("none"))) != -1 {
-		t.Errorf("%d keys in 10 slots", n)
-	}
-}
-
-func TestThrottle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := cleaner{pacer: pace.New(pace.Options{Allowance: time.Second, ForgetIdle: true})}
-		c.pacer.SetRate(1000)
-		waitFor := func(n int) time.Duration {
-			began := time.Now()
-			if err := c.throttle(t.Context(), n); err != nil {
-				t.Error(err)
-			}
-			return time.Since(began)
-		}
-		if d := waitFor(500); d != 500*time.Millisecond {
-			t.Error(d)
-		}
-		if d := waitFor(1000); d != time.Second {
-			t.Error(d)
-		}
-		time.Sleep(time.Hour)
-		if d := waitFor(100); d != 100*time.Millisecond {
-			t.Errorf("what was not used was saved up: %v", d)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if err := c.throttle(ctx, 1<<20); err == nil {
-			t.Error("waited")
-		}
-	})
-}
-
 // TestDumpCompacted has Kafka's tool read a cleaned __consumer_offsets partition; see TestDumpLogSegments.
 func TestDumpCompacted(t *testing.T) {
 	libs := os.Getenv("GREGOR_KAFKA_LIBS")
@@ -358,7 +300,7 @@ func TestDumpCompacted(t *testing.T) {
 	}
 	var whole []string
 	for _, f := range files {
-		if !strings.HasSuffix(f, deletedSuffix) {
+		if !strings.HasSuffix(f, format.DeletedSuffix) {
 			whole = append(whole, f)
 		}
 	}
@@ -383,7 +325,7 @@ func TestDumpCompacted(t *testing.T) {
 // TestLostCheckpointsOfCompactedLog: recovery takes no gap that compaction left for a loss, if only one of the checkpoints
 // that vouch for it is there.
 func TestLostCheckpointsOfCompactedLog(t *testing.T) {
-	for _, lost := range []string{recoveryPointFile, cleanerFile} {
+	for _, lost := range []string{format.RecoveryPointFile, format.CleanerFile} {
 		t.Run(lost, func(t *testing.T) {
 			fs := vfs.NewMem()
 			cfg := compactConfig(600)
@@ -445,8 +387,8 @@ func TestCleanBeforeRollIsSealed(t *testing.T) {
 	if err := s.load(); err != nil {
 		t.Fatal(err)
 	}
-	if at, err := s.offsets.search(byOffset, 2); err != nil || at.count != 1 || at.floor.value != 89 {
-		t.Errorf("%d index entries, the last for position %d of %d: %v", at.count, at.floor.value, s.size.Load(), err)
+	if at, err := s.offsets.Search(index.ByOffset, 2); err != nil || at.Count != 1 || at.Floor.Value != 89 {
+		t.Errorf("%d index entries, the last for position %d of %d: %v", at.Count, at.Floor.Value, s.size.Load(), err)
 	}
 	if got, err := readCommitted(l, 1); err != nil || len(got) != 3 {
 		t.Errorf("%d records: %v", len(got), err)

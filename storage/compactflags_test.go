@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/producers"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -14,20 +15,20 @@ func wantKafkaRecovers(t *testing.T, l *Log) {
 	t.Helper()
 	segs := *l.segs.Load()
 	for i, first := range segs {
-		ps := newProducers()
+		ps := producers.New()
 		if at, err := l.restoreSnapshot(ps, first.base); err != nil || i > 0 && at != first.base {
 			continue
 		}
 		for offset := first.base; offset < l.LogEndOffset(); {
 			b := readOneBatch(t, l, offset)
-			if ps.describe(b.ProducerID()).TxnStartOffset >= 0 && !b.IsTransactional() || !b.ValidCRC() {
+			if ps.Describe(b.ProducerID()).TxnStartOffset >= 0 && !b.IsTransactional() || !b.ValidCRC() {
 				t.Errorf("from the snapshot at %d, the batch at %d is damaged, or lacks the flag of its open transaction", first.base, b.BaseOffset())
 			}
-			ps.apply(b)
+			ps.Apply(b)
 			offset = b.LastOffset() + 1
 		}
-		if ps.firstOpen() >= 0 {
-			t.Errorf("from the snapshot at %d, transactions stay open: %v", first.base, slices.Collect(ps.inTransaction))
+		if ps.FirstOpen() >= 0 {
+			t.Errorf("from the snapshot at %d, transactions stay open: %v", first.base, slices.Collect(ps.InTransaction))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // Foreign gaps above the clean offset make copies start over (rule C6), so the cleaner gets the clean offset past them. It first searches
@@ -44,7 +45,7 @@ func (c *compaction) prepare() error {
 func (c *compaction) searchForeignGaps() error {
 	l, before := c.l, c.job.state
 	end := before.Clean
-	err := l.eachGap(before.Clean, before.Foreign, c.env.ioBuffer, c.stepReading, func(gapEnd int64) bool {
+	err := l.eachGap(before.Clean, before.Foreign, c.env.IOBuffer, c.stepReading, func(gapEnd int64) bool {
 		end = min(gapEnd, before.Foreign)
 		return true
 	})
@@ -67,7 +68,7 @@ func (l *Log) HasGap() (found bool, err error) {
 		l.dir.watch.Progress.Add(1)
 		return nil
 	}
-	err = l.eachGap(0, l.LogEndOffset(), scanChunk, step, func(int64) bool {
+	err = l.eachGap(0, l.LogEndOffset(), logfile.ScanChunk, step, func(int64) bool {
 		found = true
 		return false
 	})
@@ -97,8 +98,8 @@ func (l *Log) eachGap(from, to, chunkSize int64, step func(n int) error, yield f
 		if err != nil {
 			return err
 		}
-		_, err = scanChunks(h.file, 0, l.segmentLimit(s), chunkSize, step, visit)
-		h.release()
+		_, err = logfile.ScanChunks(h.File, 0, l.segmentLimit(s), chunkSize, step, visit)
+		h.Release()
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {

@@ -9,13 +9,16 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/space"
 )
 
 // otherReplicas are clean below an offset that the test sets.
 type otherReplicas struct{ clean int64 }
 
 func (o *otherReplicas) LowestClean() int64 { return o.clean }
-func (*otherReplicas) Cleaned()             {}
+
+func (*otherReplicas) Cleaned() {}
 
 // put appends one record, which the rig's model does not learn of.
 func (r *rulesRig) put(p protocol.BatchParams, key string, value []byte) {
@@ -165,7 +168,7 @@ func TestMarkerThatStaysForItsProducerStaysWhole(t *testing.T) {
 		r.putNewKeys(20, []byte("v"))
 		r.m.Clean(r.now)
 	}
-	if b := batchesOf(t, r.l)[1]; !b.IsControl() || b.Count() != 1 || b.LastOffset() >= r.l.removalLimits(&r.cfg, true, r.now.UnixMilli()).removeBelow {
+	if b := batchesOf(t, r.l)[1]; !b.IsControl() || b.Count() != 1 || b.LastOffset() >= r.l.removalLimits(&r.cfg, true, r.now.UnixMilli()).RemoveBelow {
 		t.Errorf("the batch at %d has %d records, want the expired marker; the notes are %+v", b.BaseOffset(), b.Count(), r.l.notes.Load())
 	}
 }
@@ -200,8 +203,8 @@ func TestHeldTombstonesGoAfterARestartOrAMove(t *testing.T) {
 }
 
 func TestEndOfAHoldFreesAFullDisk(t *testing.T) {
-	v, others := newSmallVolume(t, DefaultReserve), &otherReplicas{}
-	cfg := DefaultLogConfig()
+	v, others := newSmallVolume(t, space.DefaultReserve), &otherReplicas{}
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.MinCleanableRatio = true, false, smallReserve, 1000, 0
 	v.l.SetConfig(cfg)
 	v.l.SetReplicas(others)
@@ -238,21 +241,9 @@ func TestTruncationTakesReleasesBack(t *testing.T) {
 	r.wantCleans("at first", 1)
 	must(t, r.l.ChangeCompaction(func(s agreed.State) agreed.State { return s.Truncated(50) }))
 	for range 2 {
-		if got := r.l.notes.Load().expiredBelow(math.MaxInt64, 0); got != 50 {
+		if got := r.l.notes.Load().ExpiredBelow(math.MaxInt64, 0); got != 50 {
 			t.Errorf("tombstones below %d may go, want 50", got)
 		}
 		r.restart(others)
-	}
-}
-
-func TestFewReleasesAreNeverEarlyAndLittleLate(t *testing.T) {
-	const retention = 1000
-	var notes cleanerNotes
-	for now := int64(1); now < 5*retention; now++ {
-		notes = notes.withRelease(release{Offset: now, TimeMs: now}, retention)
-		exact := max(now-retention, 0)
-		if got := notes.expiredBelow(now, retention); got > exact || got < exact-retention/10 || len(notes.Releases) > maxReleases {
-			t.Fatalf("at %d, %d releases let tombstones below %d go, want %d", now, len(notes.Releases), got, exact)
-		}
 	}
 }

@@ -5,37 +5,24 @@ import (
 	"time"
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
-	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
 )
 
-// This file is the cleaner's part in the rules of internal/compaction. batchFilter has the rest of rule C2.
+// This file is the cleaner's part in the rules of internal/compaction. cleaner.Filter has the rest of rule C2.
 
 // KeepRemovalsFrom gives the cleaner a function that it calls before each clean, and to plan one: tombstones and markers at or above the
 // returned offset stay, however old they are.
 func (l *Log) KeepRemovalsFrom(offset func() int64) { l.keepRemovalsFrom.Store(&offset) }
 
-// removalLimits say which tombstones and markers a clean may remove.
-type removalLimits struct {
-	removeBelow int64
-	// followsRules says that removeBelow includes delete.retention.ms. Otherwise the delete horizon of the batch must have passed too.
-	followsRules bool
-	nowMs        int64
-}
-
-func (l *Log) removalLimits(cfg *LogConfig, followsRules bool, nowMs int64) removalLimits {
-	limits := removalLimits{removeBelow: math.MaxInt64, followsRules: followsRules, nowMs: nowMs}
+func (l *Log) removalLimits(cfg *LogConfig, followsRules bool, nowMs int64) cleaner.RemovalLimits {
+	limits := cleaner.RemovalLimits{RemoveBelow: math.MaxInt64, FollowsRules: followsRules, NowMs: nowMs}
 	if offset := l.keepRemovalsFrom.Load(); offset != nil {
-		limits.removeBelow = (*offset)()
+		limits.RemoveBelow = (*offset)()
 	}
 	if followsRules {
-		limits.removeBelow = min(limits.removeBelow, l.notes.Load().expiredBelow(nowMs, cfg.DeleteRetentionMs))
+		limits.RemoveBelow = min(limits.RemoveBelow, l.notes.Load().ExpiredBelow(nowMs, cfg.DeleteRetentionMs))
 	}
 	return limits
-}
-
-// allow reports whether the tombstones or the marker of a batch may go.
-func (m removalLimits) allow(b protocol.Batch) bool {
-	return b.LastOffset() < m.removeBelow && (m.followsRules || hasHorizon(b) && b.BaseTimestamp() <= m.nowMs)
 }
 
 func (l *Log) lowestClean() int64 {
@@ -54,7 +41,7 @@ func (l *Log) releaseRemovals(now time.Time) error {
 		return nil
 	}
 	lowestClean := l.lowestClean()
-	if state.Held(lowestClean).Removal <= l.notes.Load().releasedBelow() {
+	if state.Held(lowestClean).Removal <= l.notes.Load().ReleasedBelow() {
 		return nil
 	}
 	l.housekeepingMu.Lock()
@@ -63,11 +50,11 @@ func (l *Log) releaseRemovals(now time.Time) error {
 		return err
 	}
 	next, notes := l.Compaction().Held(lowestClean), *l.notes.Load()
-	if next.Removal <= notes.releasedBelow() {
+	if next.Removal <= notes.ReleasedBelow() {
 		return nil
 	}
 	nowMs := max(now.UnixMilli(), l.now().UnixMilli()) // now may be from before the last replica had compacted
-	return l.storeCompaction(next, notes.withRelease(release{Offset: next.Removal, TimeMs: nowMs}, l.cfg.Load().DeleteRetentionMs))
+	return l.storeCompaction(next, notes.WithRelease(cleaner.Release{Offset: next.Removal, TimeMs: nowMs}, l.cfg.Load().DeleteRetentionMs))
 }
 
 // beginRules stores the state that covers this clean, before any segment is replaced.
@@ -86,15 +73,15 @@ func (c *compaction) beginRules() error {
 }
 
 // endRules raises the clean offset when all segments are replaced, and notes what waits in them.
-func (c *compaction) endRules(waiting []waitingRun) error {
-	l, end := c.l, c.result.end
+func (c *compaction) endRules(waiting []cleaner.WaitingRun) error {
+	l, end := c.l, c.result.End
 	if c.job.state == nil {
 		return nil
 	}
 	l.housekeepingMu.Lock()
 	err := c.current()
 	if err == nil {
-		state, notes := l.Compaction(), l.notes.Load().withWaiting(waiting, end)
+		state, notes := l.Compaction(), l.notes.Load().WithWaiting(waiting, end)
 		if end > state.Clean {
 			notes.EarlierCleans = [2]int64{notes.EarlierCleans[1], state.Clean}
 		}

@@ -1,50 +1,15 @@
 package storage
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"path"
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-// This file stores a log's state under the rules of internal/compaction, with its cleanerNotes. The file is first written when the state
-// has more than a foreign offset, or when a search has lowered that offset. Nothing is known about the gaps of a log that is loaded
-// without the file.
-
-// compactionRecord is the contents of compactionFile.
-type compactionRecord struct {
-	Version    int   `json:"version"`
-	Clean      int64 `json:"cleanOffset"`
-	Removal    int64 `json:"removalOffset"`
-	Basis      int64 `json:"basisOffset"`
-	BasisEpoch int32 `json:"basisEpoch"`
-	Origin     int64 `json:"origin"`
-	Foreign    int64 `json:"foreignOffset"`
-	cleanerNotes
-}
-
-const compactionVersion = 1
-
-func formatCompaction(s agreed.State, notes cleanerNotes) []byte {
-	data, _ := json.Marshal(compactionRecord{ //nolint:errchkjson // numbers always encode
-		compactionVersion, s.Clean, s.Removal, s.Basis.Offset, s.Basis.Epoch, s.Origin, s.Foreign, notes,
-	})
-	return append(data, '\n')
-}
-
-func parseCompaction(name string, data []byte) (agreed.State, cleanerNotes, error) {
-	var r compactionRecord
-	if err := json.Unmarshal(data, &r); err != nil {
-		return agreed.State{}, cleanerNotes{}, &CorruptError{File: name, Reason: err.Error()}
-	}
-	s := agreed.State{Clean: r.Clean, Removal: r.Removal, Basis: agreed.Position{Offset: r.Basis, Epoch: r.BasisEpoch}, Origin: r.Origin, Foreign: r.Foreign}
-	if r.Version != compactionVersion || !s.Valid() {
-		return agreed.State{}, cleanerNotes{}, &CorruptError{File: name, Reason: "unknown version, or offsets that contradict each other"}
-	}
-	return s, r.within(s), nil
-}
 
 // Replicas connects a log's cleaner with the other replicas of the partition. Its methods must not block.
 type Replicas interface {
@@ -83,7 +48,7 @@ func (l *Log) EnableCompactionRules() error {
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
 	l.truncations++ // a clean that began under the other rules must not continue
-	l.notes.Store(&cleanerNotes{})
+	l.notes.Store(&cleaner.Notes{})
 	l.gapsSearched.Store(false)
 	l.compaction.Store(&agreed.State{Foreign: l.LogEndOffset()})
 	return nil
@@ -113,7 +78,7 @@ func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
 	if next == *old {
 		return nil
 	}
-	notes := l.notes.Load().within(next)
+	notes := l.notes.Load().Within(next)
 	if end := l.LogEndOffset(); next.Basis.Offset > max(old.Basis.Offset, end) && l.start.Load() < end {
 		notes.CopiedBasis = next.Basis.Offset // the log's own cleaner sets no basis beyond the log end
 	}
@@ -121,10 +86,10 @@ func (l *Log) changeCompaction(rule func(agreed.State) agreed.State) error {
 }
 
 // storeCompaction replaces the state and the notes. Under housekeepingMu.
-func (l *Log) storeCompaction(next agreed.State, notes cleanerNotes) error {
+func (l *Log) storeCompaction(next agreed.State, notes cleaner.Notes) error {
 	if l.hasCompactionFile || next != (agreed.State{Foreign: next.Foreign}) { // without a file, all gaps count as foreign anyway
 		l.hasCompactionFile = true // also after an error, which may follow the rename
-		if err := writeFileAtomic(l.files, path.Join(l.path, compactionFile), formatCompaction(next, notes)); err != nil {
+		if err := vfs.WriteFileAtomic(l.files, path.Join(l.path, format.CompactionFile), cleaner.EncodeState(next, notes)); err != nil {
 			return l.dir.failOpen(err)
 		}
 	}
@@ -144,19 +109,19 @@ func (l *Log) relaxCompaction(rule func(agreed.State) agreed.State) error {
 
 // readCompaction reads the file while the log is loaded. A damaged file counts as a missing one.
 func (l *Log) readCompaction() error {
-	name := path.Join(l.path, compactionFile)
-	data, err := readFile(l.fs, name, smallFileLimit)
+	name := path.Join(l.path, format.CompactionFile)
+	data, err := format.ReadFile(l.fs, name, format.SmallFileLimit)
 	var s agreed.State
-	var notes cleanerNotes
+	var notes cleaner.Notes
 	if err == nil {
-		s, notes, err = parseCompaction(name, data)
+		s, notes, err = cleaner.ParseState(name, data)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.As(err, new(*CorruptError)):
 		l.log.Warn().Err(err).Stringer("log", l.tp).Msg("removing a damaged compaction state; the cleaner rebuilds the state")
-		return removeDurably(l.fs, name)
+		return vfs.RemoveDurably(l.fs, name)
 	case err == nil:
 		l.hasCompactionFile = true
 		l.notes.Store(&notes)
@@ -179,14 +144,14 @@ func (l *Log) distrustOutdatedCompaction() error {
 // copyCompaction gives the copy of a log that moves to another directory the state of the log. Under housekeepingMu.
 func (mv *Move) copyCompaction() error {
 	l, n := mv.log, mv.made
-	name := path.Join(n.path, compactionFile)
+	name := path.Join(n.path, format.CompactionFile)
 	var err error
 	switch s := l.Compaction(); {
 	case l.hasCompactionFile:
 		n.hasCompactionFile = true
-		err = writeFileAtomic(n.fs, name, formatCompaction(*s, *l.notes.Load()))
+		err = vfs.WriteFileAtomic(n.fs, name, cleaner.EncodeState(*s, *l.notes.Load()))
 	case n.hasCompactionFile:
-		err = removeDurably(n.fs, name)
+		err = vfs.RemoveDurably(n.fs, name)
 	}
 	n.notes.Store(l.notes.Load())
 	n.compaction.Store(l.Compaction())
@@ -207,3 +172,6 @@ func (l *Log) hasBasisAbove(offset int64) bool {
 	s := l.Compaction()
 	return s != nil && s.Basis.Offset > offset
 }
+
+// CleanBeforeLastTwo is the clean offset that the log had before its cleaner raised it the last two times.
+func (l *Log) CleanBeforeLastTwo() int64 { return l.notes.Load().EarlierCleans[0] }

@@ -15,6 +15,8 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -22,7 +24,8 @@ import (
 type onlyReplica struct{}
 
 func (onlyReplica) LowestClean() int64 { return math.MaxInt64 }
-func (onlyReplica) Cleaned()           {}
+
+func (onlyReplica) Cleaned() {}
 
 // rulesRig is a compactRig whose log follows the rules of internal/compaction.
 type rulesRig struct {
@@ -36,7 +39,7 @@ func newRulesRig(t *testing.T, seed uint64) *rulesRig {
 	t.Helper()
 	r := &rulesRig{compactRig: newCompactRig(rand.New(rand.NewPCG(seed, 4)).IntN), t: t}
 	r.cfg.SegmentBytes, r.cfg.DeleteRetentionMs, r.cfg.MinCleanableRatio, r.cfg.MinCompactionLagMs = 900, 5000, 0, 0
-	r.opts.DedupeBufferBytes, r.dirs = 100*mapSlotSize, []string{"a", "b"}
+	r.opts.DedupeBufferBytes, r.dirs = 100*cleaner.BytesPerKey, []string{"a", "b"}
 	r.start(vfs.NewMem())
 	return r
 }
@@ -87,7 +90,7 @@ func (r *rulesRig) compactUntilRemoval() agreed.State {
 	return s
 }
 
-func (r *rulesRig) stateFile() string { return path.Join(r.l.path, compactionFile) }
+func (r *rulesRig) stateFile() string { return path.Join(r.l.path, format.CompactionFile) }
 
 func (r *rulesRig) wantState(want agreed.State) {
 	r.t.Helper()
@@ -192,7 +195,7 @@ func putStrayBack(t *testing.T, mem *vfs.Mem) bool {
 	must(t, err)
 	for _, f := range files {
 		stray, log := path.Join("a", f.Name), path.Join("a", compactPartition.String())
-		if _, err := mem.Stat(path.Join(stray, partitionMetaFile)); err == nil && strings.HasSuffix(f.Name, "-stray") {
+		if _, err := mem.Stat(path.Join(stray, format.PartitionMetaFile)); err == nil && strings.HasSuffix(f.Name, "-stray") {
 			must(t, mem.RemoveAll(log), mem.Rename(stray, log))
 			return true
 		}
@@ -263,14 +266,14 @@ func TestWholeStrayWithGapsIsPutBack(t *testing.T) {
 
 func TestDamagedCompactionStateCountsAsMissing(t *testing.T) {
 	r := newRulesRig(t, 4)
-	good := string(formatCompaction(r.compactUntilRemoval(), cleanerNotes{}))
+	good := string(cleaner.EncodeState(r.compactUntilRemoval(), cleaner.Notes{}))
 	disk, name := r.mem, r.stateFile()
 	for damage, contents := range map[string]string{
 		"empty":           "",
 		"cut off":         good[:len(good)/2],
 		"zeros":           strings.Repeat("\x00", len(good)),
 		"another version": strings.Replace(good, `"version":1`, `"version":2`, 1),
-		"contradictory":   string(formatCompaction(agreed.State{Clean: 1, Removal: 2}, cleanerNotes{})),
+		"contradictory":   string(cleaner.EncodeState(agreed.State{Clean: 1, Removal: 2}, cleaner.Notes{})),
 	} {
 		mem := disk.KillClone()
 		put(t, mem, name, []byte(contents))
@@ -289,7 +292,7 @@ func TestDamagedCompactionStateCountsAsMissing(t *testing.T) {
 
 // dropRules makes the log one that Apache Kafka or an older release works on.
 func (r *rulesRig) dropRules() {
-	r.l.notes.Store(&cleanerNotes{})
+	r.l.notes.Store(&cleaner.Notes{})
 	r.l.compaction.Store(nil)
 }
 
@@ -301,7 +304,7 @@ func TestCompactionStateOlderThanTheCheckpointHasForeignGaps(t *testing.T) {
 	r.write(30)
 	r.m.Clean(r.now)
 	must(t, r.m.Close(t.Context()))
-	put(t, r.mem, r.stateFile(), formatCompaction(old, cleanerNotes{}))
+	put(t, r.mem, r.stateFile(), cleaner.EncodeState(old, cleaner.Notes{}))
 	r.start(r.mem)
 	old.Foreign = r.end
 	r.wantState(old)
@@ -359,7 +362,7 @@ func TestProducersSurviveClearedFlagsAndRemovedMarkers(t *testing.T) {
 		files, err := mem.List(r.l.path)
 		must(t, err)
 		for _, f := range files {
-			if strings.HasSuffix(f.Name, snapshotSuffix) {
+			if strings.HasSuffix(f.Name, format.SnapshotSuffix) {
 				must(t, mem.Remove(path.Join(r.l.path, f.Name)))
 			}
 		}
@@ -442,27 +445,4 @@ func TestDeleteHorizonDoesNotOverflow(t *testing.T) {
 			}
 		})
 	}
-}
-
-func FuzzCompactionState(f *testing.F) {
-	f.Add(formatCompaction(agreed.State{}, cleanerNotes{}))
-	notes := cleanerNotes{Releases: []release{{1, 7}, {3, 8}}, Waiting: []waitingRun{{1, 2, 100}}, CopiedBasis: 3}
-	f.Add(formatCompaction(agreed.State{Clean: math.MaxInt64, Removal: 2, Basis: agreed.Position{Offset: 3, Epoch: -1}, Origin: 4, Foreign: 5}, notes))
-	f.Add([]byte(`{"version":1,"removalOffset":1}`))
-	f.Add([]byte("null"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		s, notes, err := parseCompaction("x", data)
-		if err != nil {
-			if !errors.As(err, new(*CorruptError)) {
-				t.Fatal(err)
-			}
-			return
-		}
-		if notes.expiredBelow(1, 0) > s.Removal {
-			t.Fatalf("%+v releases more than %+v", notes, s)
-		}
-		if again, _, err := parseCompaction("y", formatCompaction(s, notes)); err != nil || again != s || !s.Valid() {
-			t.Fatalf("%+v became %+v, %v", s, again, err)
-		}
-	})
 }

@@ -3,10 +3,17 @@ package storage
 import (
 	"errors"
 	"io/fs"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/producers"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -30,7 +37,7 @@ func (w *replacement) startSegment() error {
 	s.startEmpty(w.old[len(w.old)-1].created)
 	s.created = w.old[len(w.old)-1].created
 	s.age.ofGroup(w.old)
-	f, err := w.c.l.fs.Create(s.name(logSuffix) + cleanedSuffix)
+	f, err := w.c.l.fs.Create(s.name(format.LogSuffix) + format.CleanedSuffix)
 	if err != nil {
 		return err
 	}
@@ -41,9 +48,9 @@ func (w *replacement) startSegment() error {
 func (w *replacement) last() *segment { return w.segs[len(w.segs)-1] }
 
 // add appends what stays of a batch.
-func (w *replacement) add(f *batchFilter, b protocol.Batch) error {
+func (w *replacement) add(f *cleaner.Filter, b protocol.Batch) error {
 	n := len(w.buf)
-	buf, err := f.appendKept(w.buf, b)
+	buf, err := f.AppendKept(w.buf, b)
 	if err != nil || len(buf) == n {
 		return err
 	}
@@ -61,7 +68,7 @@ func (w *replacement) add(f *batchFilter, b protocol.Batch) error {
 	s.noteAppended(kept, s.size.Load(), w.c.cfg.IndexIntervalBytes)
 	s.size.Add(int64(len(kept)))
 	w.buf, w.end = buf, kept.LastOffset()+1
-	if int64(len(buf)) >= w.c.env.ioBuffer {
+	if int64(len(buf)) >= w.c.env.IOBuffer {
 		return w.writeOut()
 	}
 	return nil
@@ -76,14 +83,14 @@ func (w *replacement) writeOut() error {
 	}
 	if l := w.c.l; !l.cleanerHasSpace(len(w.buf)) {
 		// The last measurement may include segments that were replaced since, or the output of a clean that has failed.
-		if l.dir.space.check(); !l.cleanerHasSpace(len(w.buf)) {
+		if l.dir.space.Check(); !l.cleanerHasSpace(len(w.buf)) {
 			return errDiskTooFull
 		}
 	}
-	if err := writeFull(w.files[len(w.files)-1], w.buf, w.last().size.Load()-int64(len(w.buf))); err != nil {
+	if err := vfs.WriteFull(w.files[len(w.files)-1], w.buf, w.last().size.Load()-int64(len(w.buf))); err != nil {
 		return err
 	}
-	if int64(cap(w.buf)) > 2*w.c.env.ioBuffer {
+	if int64(cap(w.buf)) > 2*w.c.env.IOBuffer {
 		w.buf = nil // it grew for one large batch
 	}
 	w.buf = w.buf[:0]
@@ -91,9 +98,9 @@ func (w *replacement) writeOut() error {
 }
 
 // finish makes the segments ready to take the place of the old ones: their files are synced, their indexes are in memory.
-func (w *replacement) finish(entries []abortedTxn) error {
+func (w *replacement) finish(entries []index.AbortedTxn) error {
 	for _, e := range entries {
-		if err := w.segs[floorSegment(w.segs, e.lastOffset)].txns.append(e); err != nil {
+		if err := w.segs[floorSegment(w.segs, e.LastOffset)].txns.Append(e); err != nil {
 			return err
 		}
 	}
@@ -106,7 +113,7 @@ func (w *replacement) finish(entries []abortedTxn) error {
 		s.finishTimes()
 		s.sealed.Store(true)
 		s.mu.Lock()
-		s.h = newHandle(w.files[i])
+		s.h = logfile.NewHandle(w.files[i])
 		s.mu.Unlock()
 	}
 	w.files = nil
@@ -125,7 +132,7 @@ func (w *replacement) discard() {
 		if l.dir.err() != nil {
 			continue
 		}
-		if err := l.fs.Remove(s.name(logSuffix) + cleanedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.fs.Remove(s.name(format.LogSuffix) + format.CleanedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			_ = l.dir.fail(err) // the caller reports why it gave up
 		}
 	}
@@ -157,7 +164,7 @@ func (c *compaction) replaceSegments(old, cleaned []*segment) error {
 		return errSuperseded
 	}
 	for i, o := range old {
-		// Readers that have an old segment must not read these from the new segment's files. errGone does not happen under housekeepingMu.
+		// Readers that have an old segment must not read these from the new segment's files. logfile.ErrGone does not happen under housekeepingMu.
 		if _, err := l.abortedIn(*l.segs.Load(), at+i); err != nil {
 			return err
 		}
@@ -186,11 +193,11 @@ func (c *compaction) swap(old, cleaned []*segment, at int) error {
 		if err := l.fs.SyncDir(l.path); err != nil {
 			return err
 		}
-		if err := l.renameLogs(cleaned[1:], cleanedSuffix, swapSuffix); err != nil {
+		if err := l.renameLogs(cleaned[1:], format.CleanedSuffix, format.SwapSuffix); err != nil {
 			return err
 		}
 	}
-	if err := l.renameLogs(cleaned[:1], cleanedSuffix, swapSuffix); err != nil {
+	if err := l.renameLogs(cleaned[:1], format.CleanedSuffix, format.SwapSuffix); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -203,12 +210,12 @@ func (c *compaction) swap(old, cleaned []*segment, at int) error {
 	if err := c.removeReplaced(old); err != nil {
 		return err
 	}
-	if err := l.renameLogs(cleaned, swapSuffix, ""); err != nil {
+	if err := l.renameLogs(cleaned, format.SwapSuffix, ""); err != nil {
 		return err
 	}
 	for _, s := range cleaned {
 		// Without space, the indexes stay in memory until a flush has written them.
-		if err := s.replaceIndexFiles(); err != nil && !lacksSpace(err) {
+		if err := s.replaceIndexFiles(); err != nil && !space.Lacking(err) {
 			return err
 		}
 	}
@@ -225,7 +232,7 @@ func (c *compaction) swap(old, cleaned []*segment, at int) error {
 // renameLogs durably changes the suffix that follows .log in the names of the segments' files.
 func (l *Log) renameLogs(segs []*segment, from, to string) error {
 	for _, s := range segs {
-		if err := l.fs.Rename(s.name(logSuffix)+from, s.name(logSuffix)+to); err != nil {
+		if err := l.fs.Rename(s.name(format.LogSuffix)+from, s.name(format.LogSuffix)+to); err != nil {
 			return err
 		}
 	}
@@ -238,25 +245,47 @@ func (c *compaction) removeReplaced(old []*segment) error {
 	l := c.l
 	at := l.now().Add(time.Duration(l.cfg.Load().FileDeleteDelayMs) * time.Millisecond)
 	for _, o := range slices.Backward(old[1:]) {
-		if err := l.setAside(o.name(logSuffix), at); err != nil {
+		if err := l.setAside(o.name(format.LogSuffix), at); err != nil {
 			return err
 		}
-		c.env.progress()
+		c.env.Progress()
 	}
 	if err := l.fs.SyncDir(l.path); err != nil {
 		return err
 	}
 	for i, o := range old {
-		suffixes := []string{offsetsSuffix, timesSuffix, txnSuffix}
+		suffixes := []string{format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix}
 		if i > 0 {
-			suffixes = append(suffixes, snapshotSuffix)
+			suffixes = append(suffixes, format.SnapshotSuffix)
 		}
 		for _, suffix := range suffixes {
 			if err := l.fs.Remove(o.name(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
-		c.env.progress()
+		c.env.Progress()
 	}
 	return l.fs.SyncDir(l.path)
+}
+
+// The cleaner clears the transactional flag of the batches that it keeps (rule C2). Apache Kafka fails to recover a log in which a
+// producer with an open transaction has a batch without the flag. So no replay of a log, from its start or from any of its producer
+// snapshots, may meet such a batch. closeSnapshotTxns and producers.State.RestoreFlags keep that true.
+
+// closeSnapshotTxns ends the open transactions in the snapshot at the base of a segment, before that segment's flags are cleared. The
+// same clean has cleared or removed the batches that opened those transactions. Under housekeepingMu.
+func (l *Log) closeSnapshotTxns(base int64) error {
+	name, ps := path.Join(l.path, format.FileName(base, format.SnapshotSuffix)), producers.New()
+	data, err := format.ReadFile(l.fs, name, 1<<31)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if damaged := ps.Restore(name, data) != nil; damaged || ps.FirstOpen() < 0 {
+		return nil //nolint:nilerr // a replay removes a damaged snapshot
+	}
+	ps.CloseAll()
+	return vfs.WriteFileAtomic(l.fs, name, ps.Snapshot())
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
@@ -51,11 +52,11 @@ func (r *compactRig) checkStart(fs vfs.FS) error {
 	}
 	end := int64(0)
 	for _, f := range files {
-		base, suffix, _ := parseFileName(f.Name)
-		if strings.HasSuffix(suffix, cleanedSuffix) || strings.HasSuffix(suffix, swapSuffix) {
+		base, suffix, _ := format.ParseFileName(f.Name)
+		if strings.HasSuffix(suffix, format.CleanedSuffix) || strings.HasSuffix(suffix, format.SwapSuffix) {
 			return fmt.Errorf("%s is left", f.Name)
 		}
-		if suffix != logSuffix {
+		if suffix != format.LogSuffix {
 			continue
 		}
 		if base < end {
@@ -148,7 +149,7 @@ func TestSplitSurvivesFailedOperations(t *testing.T) {
 func TestCleanedFileThatCannotBeRemovedFailsTheDirectory(t *testing.T) {
 	r, _, faulty := outgrownLog(t)
 	faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if strings.HasSuffix(op.Name, cleanedSuffix) && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpRemove) {
+		if strings.HasSuffix(op.Name, format.CleanedSuffix) && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpRemove) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil

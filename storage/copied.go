@@ -12,23 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/producers"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-// A Log is what is on disk. This file has all that storage knows about the copy of a log in the bucket: how far the copy goes, so
-// that local retention and the cleaner stay below its end, and the measurements that the copier needs.
-
-// RemoteConfig is the part of a topic's configuration that concerns the bucket.
-type RemoteConfig struct {
-	// Tiered is remote.storage.enable. The local limits then replace RetentionMs and RetentionBytes for the files, and apply
-	// only below Copied.End. CopyDisabled is remote.log.copy.disable.
-	Tiered, CopyDisabled bool
-	// BackedUp says that the bucket has a copy of a log that is not tiered.
-	BackedUp                              bool
-	LocalRetentionMs, LocalRetentionBytes int64 // -1: no limit
-	// CopyLagMs and CopyLagBytes delay the copy of a segment until one of them is reached. 0 means that there is no delay at all,
-	// and -1 that this limit is never reached.
-	CopyLagMs, CopyLagBytes int64
-}
 
 // Copied says how much of a log is in the bucket.
 type Copied struct {
@@ -187,7 +175,7 @@ func (l *Log) BacklogFrom(offset int64) Backlog {
 	}
 	segs := *l.segs.Load()
 	segs = segs[max(floorSegment(segs, offset), 0):]
-	position := segs[0].offsets.estimate(byOffset, offset-segs[0].base).value
+	position := segs[0].offsets.Estimate(index.ByOffset, offset-segs[0].base).Value
 	b.Bytes, b.Sealed = sizeOfSegments(segs)-position, len(segs)-1
 	if b.Sealed > 0 {
 		b.FirstEnd, b.SealedBytes = segs[1].base, sizeOfSegments(segs[:b.Sealed])-position
@@ -210,7 +198,7 @@ func (l *Log) BytesFrom(offset int64) (int64, error) {
 	if err != nil {
 		return 0, l.lookupError(err)
 	}
-	defer h.release()
+	defer h.Release()
 	size := l.segmentLimit(segs[0]) // a truncation may shorten the file until the handle is held
 	position, _, err := segs[0].find(h, offset, size)
 	if errors.Is(err, io.EOF) {
@@ -264,7 +252,7 @@ func (s *Slice) ArrivedMs() int64 { return s.segs[max(floorSegment(s.segs, s.UpT
 
 // EachAborted is Aborted with the offsets of the markers. The slice is not empty.
 func (s *Slice) EachAborted(f func(t AbortedTxn, marker int64)) error {
-	err := s.log.eachAborted(s.segs, s.Start, s.UpTo, func(e abortedTxn) { f(AbortedTxn{e.producerID, e.firstOffset}, e.lastOffset) })
+	err := s.log.eachAborted(s.segs, s.Start, s.UpTo, func(e index.AbortedTxn) { f(AbortedTxn{e.ProducerID, e.FirstOffset}, e.LastOffset) })
 	if err != nil {
 		return s.log.lookupError(err)
 	}
@@ -282,11 +270,11 @@ func (l *Log) ProducersAtStart(start int64) ([]byte, error) {
 	if now := l.start.Load(); now != start {
 		return nil, protocol.Errorf(kerr.OffsetOutOfRange, "the log starts at %d, not at %d", now, start)
 	}
-	ps := newProducers()
+	ps := producers.New()
 	if err := l.replay(ps, start, nil); err != nil {
 		return nil, l.lookupError(err)
 	}
-	return ps.snapshot(), nil
+	return ps.Snapshot(), nil
 }
 
 // SetProducers durably gives a log that was just emptied the result of ProducersAtStart.
@@ -307,17 +295,17 @@ func (l *Log) ReplayProducers(end int64, batches []protocol.Batch) error {
 	if err := l.inService(); err != nil || l.start.Load() != end || l.LogEndOffset() != end {
 		return err
 	}
-	ps := newProducers()
+	ps := producers.New()
 	for _, b := range batches {
-		ps.apply(b)
+		ps.Apply(b)
 	}
-	ps.closeAll() // only stable records are copied, so the transactions have ended, and no marker will come
-	if err := l.setProducers(ps.snapshot()); err != nil {
+	ps.CloseAll() // only stable records are copied, so the transactions have ended, and no marker will come
+	if err := l.setProducers(ps.Snapshot()); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers.adopt(ps) // with all batches that a producer may have in flight
+	l.producers.Adopt(ps) // with all batches that a producer may have in flight
 	l.publishProducers()
 	return nil
 }
@@ -329,23 +317,23 @@ func (l *Log) NeedsProducers(start int64) bool {
 	}
 	l.housekeepingMu.Lock()
 	defer l.housekeepingMu.Unlock()
-	_, err := l.fs.Stat(path.Join(l.path, fileName(start, snapshotSuffix)))
+	_, err := l.fs.Stat(path.Join(l.path, format.FileName(start, format.SnapshotSuffix)))
 	return errors.Is(err, fs.ErrNotExist) && len(l.snapshots) == 0
 }
 
 // setProducers is SetProducers under housekeepingMu.
 func (l *Log) setProducers(snapshot []byte) error {
 	end := l.LogEndOffset()
-	name := path.Join(l.path, fileName(end, snapshotSuffix))
-	if err := newProducers().restore(name, snapshot); err != nil || end != l.start.Load() {
+	name := path.Join(l.path, format.FileName(end, format.SnapshotSuffix))
+	if err := producers.New().Restore(name, snapshot); err != nil || end != l.start.Load() {
 		return err
 	}
-	if err := writeFileAtomic(l.fs, name, snapshot); err != nil {
+	if err := vfs.WriteFileAtomic(l.fs, name, snapshot); err != nil {
 		return l.dir.failOpen(err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.producers.restoreKeepingGuards(name, snapshot)
+	err := l.producers.RestoreKeepingGuards(name, snapshot)
 	l.publishTxns()
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
@@ -175,8 +176,8 @@ func (r *crashRig) moveByHand() error {
 	if err := r.m.Close(context.Background()); err != nil {
 		return err
 	}
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile} {
-		if err := removeDurably(r.mem, "data/"+file); err != nil {
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile} {
+		if err := vfs.RemoveDurably(r.mem, "data/"+file); err != nil {
 			return err
 		}
 	}
@@ -267,16 +268,16 @@ func (s *survivor) rescue(disk *vfs.Mem) (err error) {
 	}
 	s.before.saved = 0                // the log start stays behind in the checkpoint
 	s.floor = min(s.floor, s.flushed) // and so does the journal
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, startNotesFile} {
-		err = errors.Join(err, writeFileAtomic(disk, "data/"+file, nil), removeDurably(disk, "data/"+file))
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile, format.StartNotesFile} {
+		err = errors.Join(err, vfs.WriteFileAtomic(disk, "data/"+file, nil), vfs.RemoveDurably(disk, "data/"+file))
 	}
-	return errors.Join(err, writeFileAtomic(disk, "data/"+cleanShutdownFile, formatCleanShutdown(cleanShutdown{BrokerEpoch: -1})))
+	return errors.Join(err, vfs.WriteFileAtomic(disk, "data/"+format.CleanShutdownFile, format.EncodeCleanShutdown(format.CleanShutdown{BrokerEpoch: -1})))
 }
 
 // reboot makes the notes of log starts look like those of an earlier boot of the machine.
 func reboot(disk *vfs.Mem) {
-	name := "data/" + startNotesFile
-	data, err := readFile(disk, name, smallFileLimit)
+	name := "data/" + format.StartNotesFile
+	data, err := format.ReadFile(disk, name, format.SmallFileLimit)
 	if err != nil {
 		return // the power cut took the file
 	}
@@ -285,10 +286,10 @@ func reboot(disk *vfs.Mem) {
 		panic(err)
 	}
 	defer f.Close()
-	for i, note := range parseStartNotes(data) {
-		if note.start > 0 {
-			note.boot++
-			f.WriteAt(note.encode(), int64(i)*startSlotSize)
+	for i, note := range format.ParseStartNotes(data) {
+		if note.Start > 0 {
+			note.Boot++
+			f.WriteAt(note.Encode(), int64(i)*format.StartSlotSize)
 		}
 	}
 	f.Sync()
@@ -299,8 +300,8 @@ func reboot(disk *vfs.Mem) {
 func (r *crashRig) recoverFrom(picture *vfs.Mem, s *survivor) error {
 	for {
 		r.mem, r.faulty = picture, vfs.NewFaulty(picture, nil)
-		data, _ := readFile(picture, "data/"+rigPartition.String()+"/"+partitionMetaFile, smallFileLimit) // a missing file has no id
-		_, err := parsePartitionMeta(partitionMetaFile, data)
+		data, _ := format.ReadFile(picture, "data/"+rigPartition.String()+"/"+format.PartitionMetaFile, format.SmallFileLimit) // a missing file has no id
+		_, err := format.ParsePartitionMeta(format.PartitionMetaFile, data)
 		s.lostID = s.lostID || err != nil
 		picture = nil
 		if r.rng.IntN(3) == 0 {
@@ -433,13 +434,14 @@ func (r *crashRig) mustBeOffline() error {
 	if got := r.mutations(); !slices.Equal(ops, got) {
 		return errors.New("the directory was changed after it had failed")
 	}
-	if _, err := r.mem.Stat("data/" + cleanShutdownFile); err == nil {
+	if _, err := r.mem.Stat("data/" + format.CleanShutdownFile); err == nil {
 		return errors.New("a failed directory has the clean marker")
 	}
 	return nil
 }
 
-func second[A any](_ A, err error) error        { return err }
+func second[A any](_ A, err error) error { return err }
+
 func third[A, B any](_ A, _ B, err error) error { return err }
 
 // mutations is a picture of all files, to see whether anything changed.
@@ -491,11 +493,11 @@ func TestGarbageFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, in := range infos {
-			if _, suffix, ok := parseFileName(in.Name); ok && suffix == logSuffix {
+			if _, suffix, ok := format.ParseFileName(in.Name); ok && suffix == format.LogSuffix {
 				continue
 			}
 			for _, how := range []string{"remove", "empty", "cut", "flip"} {
-				if how == "flip" && in.Name == partitionMetaFile {
+				if how == "flip" && in.Name == format.PartitionMetaFile {
 					continue // another topic's log, and refused as such
 				}
 				fs := r.mem.KillClone()
@@ -504,11 +506,11 @@ func TestGarbageFiles(t *testing.T) {
 				if err := again.open(fs); err != nil {
 					t.Fatalf("seed %d, clean %v, %s %s: %v", seed, clean, how, in.Name, err)
 				}
-				_, suffix, _ := parseFileName(in.Name)
-				if trusted && suffix == txnSuffix && how != "cut" {
+				_, suffix, _ := format.ParseFileName(in.Name)
+				if trusted && suffix == format.TxnSuffix && how != "cut" {
 					continue // without a checksum and outside recovery there is no telling
 				}
-				if trusted && how == "flip" && (suffix == timesSuffix || suffix == offsetsSuffix || in.Name == epochFile) {
+				if trusted && how == "flip" && (suffix == format.TimesSuffix || suffix == format.OffsetsSuffix || in.Name == format.EpochFile) {
 					continue // may be a valid entry by chance
 				}
 				if err := again.model.compare(again.l); err != nil {

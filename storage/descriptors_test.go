@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -44,7 +45,9 @@ func (d *fewFiles) file(name string, open func(string) (vfs.File, error)) (vfs.F
 }
 
 func (d *fewFiles) Create(name string) (vfs.File, error) { return d.file(name, d.FS.Create) }
-func (d *fewFiles) Open(name string) (vfs.File, error)   { return d.file(name, d.FS.Open) }
+
+func (d *fewFiles) Open(name string) (vfs.File, error) { return d.file(name, d.FS.Open) }
+
 func (d *fewFiles) OpenOrCreate(name string) (vfs.File, error) {
 	return d.file(name, d.FS.OpenOrCreate)
 }
@@ -60,7 +63,7 @@ func (f *countedFile) Close() error {
 // what it found, stops in order, and starts again from the marker.
 func TestFewDescriptors(t *testing.T) {
 	const logs, limit = 600, 150
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 2000
 	disk := &fewFiles{FS: vfs.NewMem()}
 	disk.limit.Store(1 << 20)
@@ -186,7 +189,7 @@ func TestMomentWithoutDescriptors(t *testing.T) {
 // momentWithoutDescriptors has the nth file that is opened fail to be, and the next one. It says whether there was one.
 func momentWithoutDescriptors(t *testing.T, n int, change func(*LogConfig), do func(*Manager, *Log) error, end int64) (hit bool) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 3000
 	if change != nil {
 		change(&cfg)

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -9,8 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -18,6 +15,10 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logdir"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -29,11 +30,11 @@ type logDir struct {
 	fs     vfs.FS
 	path   string
 	id     TopicID
-	props  properties // as they are in meta.properties; version -1: there is none
+	props  logdir.Properties // as they are in meta.properties; version -1: there is none
 	lock   io.Closer
 	onFail func(dir string, err error)
 
-	space *dirSpace
+	space *space.Dir
 	// usage is the last response of the disk to Manager.Dirs.
 	usage   atomic.Pointer[volumeUsage]
 	failure atomic.Pointer[storageError]
@@ -43,7 +44,7 @@ type logDir struct {
 	clean  bool
 	epoch  int64
 	beside []string
-	digest digest // of their logs
+	digest format.Digest // of their logs
 	// deleted names the logs that the start found deleted or set aside. After a crash the checkpoints may still have them.
 	deleted map[string]bool
 	// unmounted are the partitions whose links led to no log at the start (unmounted.go). Guarded by Manager.mu.
@@ -51,9 +52,9 @@ type logDir struct {
 	// wasInUse says that a broker has started with the directory before. A directory that was only formatted is new.
 	wasInUse bool
 
-	stamp      *dirStamp
-	startNotes *startNotes
-	journal    *journal
+	stamp      *logdir.StampFile
+	startNotes *logdir.StartNotes
+	journal    *journal.Journal
 	syncer     *syncer
 	// writingBack has a token while a piece of a segment is written back (writeback.go).
 	writingBack chan struct{}
@@ -106,8 +107,8 @@ func (d *logDir) fail(err error) error {
 // failOpen is fail for an error of work that can be done again: running out of descriptors or of space fails the request, not
 // the directory.
 func (d *logDir) failOpen(err error) error {
-	if lacksSpace(err) {
-		return fmt.Errorf("%w (%w)", d.space.fullError(), err)
+	if space.Lacking(err) {
+		return fmt.Errorf("%w (%w)", d.space.FullError(), err)
 	}
 	if vfs.TooManyOpen(err) {
 		// The cause stays, so that a caller such as the cleaner does not take the error for one of the disk.
@@ -116,16 +117,16 @@ func (d *logDir) failOpen(err error) error {
 	return d.fail(err)
 }
 
-func (m *Manager) newDir(name string, room *dirSpace) *logDir {
+func (m *Manager) newDir(name string, room *space.Dir) *logDir {
 	d := &logDir{
 		fs: m.opts.FS, path: name, space: room, onFail: m.opts.OnDirFailure, epoch: -1, written: map[string]map[TopicPartition]int64{},
 		watch: diskwatch.New(), writingBack: make(chan struct{}, 1),
 	}
-	d.stamp, d.startNotes = newStampFile(d.opened()), newStartNotes(d.opened(), m.files)
-	d.journal = newJournal(journalOptions{
-		dir: d.opened(), files: m.files, space: room, stopped: &m.background.stopped,
-		fileBytes: m.opts.thresholds.journalFileBytes, longestTail: m.opts.thresholds.journaledTail,
-		checkpoint: func() error { return m.checkpoint(d, recoveryPointFile) },
+	d.stamp, d.startNotes = logdir.NewStampFile(d.opened()), logdir.NewStartNotes(d.opened(), m.files)
+	d.journal = journal.New(journal.Options{
+		Dir: d.opened(), Files: m.files, Space: room, Stopped: &m.background.stopped,
+		FileBytes: m.opts.thresholds.journalFileBytes, LongestTail: m.opts.thresholds.journaledTail,
+		Checkpoint: func() error { return m.checkpoint(d, format.RecoveryPointFile) },
 	})
 	d.syncer = newSyncer(d)
 	return d
@@ -134,7 +135,7 @@ func (m *Manager) newDir(name string, room *dirSpace) *logDir {
 // openDir locks a directory and reads its meta.properties; dir_ids.go writes it. The clean-shutdown marker is read and
 // removed, and the removal made durable, before anything is written: a marker that came back after a crash would have damage
 // trusted.
-func (m *Manager) openDir(name string, room *dirSpace) (*logDir, error) {
+func (m *Manager) openDir(name string, room *space.Dir) (*logDir, error) {
 	d := m.newDir(name, room)
 	d.lock = m.opts.Locks[name]
 	delete(m.opts.Locks, name)
@@ -148,72 +149,35 @@ func (m *Manager) openDir(name string, room *dirSpace) (*logDir, error) {
 }
 
 func (d *logDir) open(o *Options) (err error) {
-	if err := makeLogDir(d.fs, d.path); err != nil {
+	if err := logdir.Make(d.fs, d.path); err != nil {
 		return err
 	}
 	if d.lock == nil {
-		if d.lock, err = d.fs.Lock(path.Join(d.path, lockFile)); err != nil {
+		if d.lock, err = d.fs.Lock(path.Join(d.path, format.LockFile)); err != nil {
 			return err
 		}
 	}
-	d.space.findReserve()
+	d.space.FindReserve()
 	if err := d.identify(o); err != nil {
 		return err
 	}
-	if err := d.stamp.read(); err != nil {
+	if err := d.stamp.Read(); err != nil {
 		return err
 	}
 	return d.takeMarker()
 }
 
-// makeLogDir makes a log directory and its parents, so that they survive a power cut. That precedes the first write of
-// meta.properties, so a formatted directory needs nothing.
-func makeLogDir(fsys vfs.FS, dir string) error {
-	if _, err := fsys.Stat(path.Join(dir, metaPropertiesFile)); err == nil {
-		return nil
-	}
-	var made []string
-	for d := path.Clean(dir); ; d = path.Dir(d) {
-		_, err := fsys.Stat(d)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		made = append(made, d)
-		if d == path.Dir(d) {
-			break
-		}
-	}
-	if len(made) == 0 {
-		// Whoever made the directory may not have synced its parent. That may be another file system, which cannot be synced.
-		_ = fsys.SyncDir(path.Dir(path.Clean(dir)))
-		return nil
-	}
-	if err := vfs.MakeLogDir(fsys, dir); err != nil {
-		return err
-	}
-	for _, d := range made {
-		// A sync needs the permission to read the parent, and making a directory does not.
-		if err := fsys.SyncDir(path.Dir(d)); err != nil && !errors.Is(err, fs.ErrPermission) {
-			return err
-		}
-	}
-	return nil
-}
-
 // identify checks meta.properties against the broker, and decides what it is to say.
 func (d *logDir) identify(o *Options) error {
-	name := path.Join(d.path, metaPropertiesFile)
-	p, _, err := readProperties(d.fs, d.path)
+	name := path.Join(d.path, format.MetaPropertiesFile)
+	p, _, err := logdir.ReadProperties(d.fs, d.path)
 	var corrupt *CorruptError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		d.props.version = -1 // to be written
+		d.props.Version = -1 // to be written
 	case errors.As(err, &corrupt) && slices.Contains(o.Mend, d.path):
-		d.props.version = -1
-	case isLaterFormat(err): // CheckFormats could not read the file
+		d.props.Version = -1
+	case format.IsLaterFormat(err): // CheckFormats could not read the file
 		return &fatalError{err}
 	case err != nil:
 		return err
@@ -222,33 +186,25 @@ func (d *logDir) identify(o *Options) error {
 	case p.ClusterID != "" && o.ClusterID != "" && p.ClusterID != o.ClusterID:
 		return &fatalError{fmt.Errorf("%s: the directory belongs to cluster %s, this is %s", name, p.ClusterID, o.ClusterID)}
 	default:
-		d.props, d.id, d.wasInUse = p, p.id, p.marked
+		d.props, d.id, d.wasInUse = p, p.ID, p.Marked
 	}
 	if d.id == (TopicID{}) {
-		d.id, err = newDirectoryID()
+		d.id, err = logdir.NewID()
 	}
 	return err
 }
 
-func newDirectoryID() (id TopicID, err error) {
-	if _, err := rand.Read(id[:]); err != nil {
-		return id, err
-	}
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // a random UUID
-	return id, nil
-}
-
 func (d *logDir) takeMarker() error {
-	name := path.Join(d.path, cleanShutdownFile)
-	data, err := readFile(d.fs, name, smallFileLimit)
+	name := path.Join(d.path, format.CleanShutdownFile)
+	data, err := format.ReadFile(d.fs, name, format.SmallFileLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	marker, clean := parseCleanShutdown(data)
-	d.epoch, d.clean, d.beside, d.digest = marker.BrokerEpoch, clean, marker.Directories, marker.digest
+	marker, clean := format.ParseCleanShutdown(data)
+	d.epoch, d.clean, d.beside, d.digest = marker.BrokerEpoch, clean, marker.Directories, marker.Digest
 	if err := d.fs.Remove(name); err != nil {
 		return err
 	}
@@ -270,12 +226,12 @@ func (d *logDir) writeCheckpointLocked(file string, offsets map[TopicPartition]i
 	if old, ok := d.written[file]; ok && maps.Equal(old, offsets) {
 		return nil
 	}
-	if file == logStartFile {
-		if err := d.startNotes.sync(); err != nil {
+	if file == format.LogStartFile {
+		if err := d.startNotes.Sync(); err != nil {
 			return err
 		}
 	}
-	if err := writeFileAtomic(d.fs, path.Join(d.path, file), formatOffsets(offsets)); err != nil {
+	if err := vfs.WriteFileAtomic(d.fs, path.Join(d.path, file), format.EncodeOffsets(offsets)); err != nil {
 		return d.failOpen(err) // not in written: the next checkpoint tries again
 	}
 	d.written[file] = offsets
@@ -299,7 +255,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 	}
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	for _, file := range []string{recoveryPointFile, logStartFile, cleanerFile} {
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.CleanerFile} {
 		if old, ok := d.written[file][l.tp]; !ok || old <= off {
 			continue
 		}
@@ -309,7 +265,7 @@ func (d *logDir) lower(l *Log, off int64) error {
 			return err
 		}
 	}
-	if err := d.startNotes.lower(l.noteKey(), off); err != nil {
+	if err := d.startNotes.Lower(l.noteKey(), off); err != nil {
 		return err
 	}
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), off))
@@ -324,16 +280,16 @@ func (d *logDir) lower(l *Log, off int64) error {
 // forget makes sure that a new log inherits no offset and no record from an old one of its name. One write leaves out all logs that
 // were deleted, so the other partitions of a topic that is created again need none.
 func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
-	key := noteKey{topic: id, partition: tp.Partition}
+	key := format.LogID{Topic: id, Partition: tp.Partition}
 	if err := d.syncer.truncate(key, 0); err != nil {
 		return err
 	}
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	if err := d.startNotes.lower(key, 0); err != nil {
+	if err := d.startNotes.Lower(key, 0); err != nil {
 		return err
 	}
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile, format.CleanerFile} {
 		if d.written[file][tp] == 0 {
 			continue // true of a new log as well
 		}
@@ -346,48 +302,9 @@ func (m *Manager) forget(d *logDir, tp TopicPartition, id TopicID) error {
 	return nil
 }
 
-const (
-	deleteDirSuffix = "-delete"
-	strayDirSuffix  = "-stray"
-	futureDirSuffix = "-future"
-	draftDirSuffix  = "-draft"
-)
-
-// parseLogDir splits the name of a log's directory. Names of logs on their way out or in are not ok.
-func parseLogDir(name string) (TopicPartition, bool) {
-	for _, suffix := range []string{deleteDirSuffix, strayDirSuffix, futureDirSuffix} {
-		if strings.HasSuffix(name, suffix) {
-			return TopicPartition{}, false
-		}
-	}
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 {
-		return TopicPartition{}, false
-	}
-	n, err := strconv.ParseInt(name[i+1:], 10, 32)
-	if err != nil || n < 0 || name[i+1:] != strconv.FormatInt(n, 10) {
-		return TopicPartition{}, false
-	}
-	return TopicPartition{Topic: name[:i], Partition: int32(n)}, true
+func (d *logDir) opened() logdir.Dir {
+	return logdir.Dir{Path: d.path, FS: d.fs, Err: d.err, Fail: d.failOpen}
 }
-
-// openedDir is a log directory, as the files see it that stay open in it.
-type openedDir struct {
-	path string
-	// fs waits for a free descriptor, and is for what must not be left half done.
-	fs vfs.FS
-	// err is not nil once the directory is offline.
-	err func() error
-	// fail takes the directory offline unless an error is a lack of space or of descriptors, and returns the error that clients get.
-	fail func(error) error
-}
-
-func (d *logDir) opened() openedDir {
-	return openedDir{path: d.path, fs: d.fs, err: d.err, fail: d.failOpen}
-}
-
-// errClosed rejects work that comes after a shutdown has begun.
-var errClosed = protocol.Errorf(kerr.KafkaStorageError, "storage is closed")
 
 type volumeUsage struct {
 	total, usable int64
@@ -398,3 +315,15 @@ func (d *logDir) askUsage() (u volumeUsage) {
 	u.total, u.usable, u.err = d.fs.Usage(d.path)
 	return u
 }
+
+// storageError is what a client gets for an error of the disk.
+type storageError struct {
+	dir   string
+	cause error
+}
+
+func (e *storageError) Error() string {
+	return fmt.Sprintf("log directory %s is offline: %v", e.dir, e.cause)
+}
+
+func (e *storageError) Unwrap() []error { return []error{kerr.KafkaStorageError, e.cause} }

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -57,7 +59,7 @@ func TestStrangersStay(t *testing.T) {
 			put(filepath.Join(dir, s), dir+s)
 		}
 		for _, aside := range []string{"gone-0." + hex + "-delete", "whole-0." + hex + "-delete", "moved-0." + hex + "-future"} {
-			put(filepath.Join(dir, aside, fileName(0, logSuffix)), "")
+			put(filepath.Join(dir, aside, format.FileName(0, format.LogSuffix)), "")
 		}
 	}
 	check := func(when string) {
@@ -79,15 +81,15 @@ func TestStrangersStay(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range []string{"run-1", "images-2024", "both-0"} {
-			tp, _ := parseLogDir(name)
+			tp, _ := format.ParseLogDir(name)
 			if m.Log(tp) != nil {
 				t.Errorf("%s is taken for a log", name)
 			}
-			if _, err := m.CreateLog(tp, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), name) {
+			if _, err := m.CreateLog(tp, TopicID{1}, logconfig.Default()); !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), name) {
 				t.Errorf("a log in the place of %s: %v", name, err)
 			}
 		}
-		l, err := m.CreateLog(both, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(both, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +108,7 @@ func TestStrangersStay(t *testing.T) {
 	for _, dir := range dirs {
 		for name := range contents(t, dir) {
 			aside := strings.Contains(name, "-delete/") || strings.Contains(name, "-future/")
-			if aside && strings.HasSuffix(name, logSuffix) && !slices.Contains(strangers, name[1:]) {
+			if aside && strings.HasSuffix(name, format.LogSuffix) && !slices.Contains(strangers, name[1:]) {
 				t.Errorf("%s is still there", name)
 			}
 		}
@@ -130,7 +132,7 @@ func TestStrangerInOneDirectory(t *testing.T) {
 			return m
 		}
 		m := open()
-		l, err := m.CreateLogIn(home, tp, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLogIn(home, tp, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

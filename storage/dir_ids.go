@@ -2,6 +2,9 @@ package storage
 
 import (
 	"slices"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logdir"
 )
 
 // noteSiblings writes into each log directory which others the node has, and finds those that it had and that are not there.
@@ -20,20 +23,20 @@ func (m *Manager) noteSiblings() {
 		if d.err() != nil {
 			continue
 		}
-		for _, id := range d.props.siblings {
+		for _, id := range d.props.Siblings {
 			note(id)
 		}
 		for _, text := range d.beside {
-			if id, err := parseUUID(cleanShutdownFile, text); err == nil {
+			if id, err := format.ParseID(format.CleanShutdownFile, text); err == nil {
 				note(id)
 			}
 		}
-		isNew = isNew || d.props.version < 0
-		unmarked = unmarked || d.props.version >= 0 && !d.props.marked && len(d.beside) == 0
+		isNew = isNew || d.props.Version < 0
+		unmarked = unmarked || d.props.Version >= 0 && !d.props.Marked && len(d.beside) == 0
 	}
 	if m.opts.Replaced || isNew && unmarked {
 		// Which ones there were is not known. An id that no directory has stands for them.
-		if id, err := newDirectoryID(); err == nil {
+		if id, err := logdir.NewID(); err == nil {
 			note(id)
 		}
 	}
@@ -53,7 +56,7 @@ func (m *Manager) tellApart() {
 	for _, d := range m.dirs {
 		other, twice := taken[d.id]
 		if twice && other != "" {
-			id, err := newDirectoryID()
+			id, err := logdir.NewID()
 			if err != nil {
 				_ = d.fail(err) // told by openDirs
 				continue
@@ -79,23 +82,19 @@ func (m *Manager) present() (n int) {
 // writeSiblings writes each meta.properties that does not say what it should. Where that fails the directory goes offline.
 func (m *Manager) writeSiblings(known []TopicID) {
 	for _, d := range m.dirs {
-		p := properties{Identity: Identity{m.opts.ClusterID, m.opts.NodeID}, version: 1, id: d.id, siblings: known, marked: true}
+		p := logdir.Properties{Identity: logdir.Identity{m.opts.ClusterID, m.opts.NodeID}, Version: 1, ID: d.id, Siblings: known, Marked: true}
 		if p.ClusterID == "" {
 			p.ClusterID = d.props.ClusterID
 		}
-		if d.err() != nil || d.props.equal(&p) {
+		if d.err() != nil || d.props.Equal(&p) {
 			continue
 		}
-		if err := p.write(d.fs, d.path); err != nil {
+		if err := p.Write(d.fs, d.path); err != nil {
 			_ = d.fail(err) // told by openDirs
 			continue
 		}
 		d.props = p
 	}
-}
-
-func (p *properties) equal(o *properties) bool {
-	return p.Identity == o.Identity && p.version == o.version && p.id == o.id && p.marked == o.marked && slices.Equal(p.siblings, o.siblings)
 }
 
 // DirsMissing reports whether the node had log directories that are not there: a log that is not found may be in one of them.

@@ -3,6 +3,7 @@ package storage
 import (
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -24,14 +25,14 @@ func TestCopiedIdentity(t *testing.T) {
 			}
 		}
 		stop(open("a"))
-		data, err := readFile(fs, "a/"+metaPropertiesFile, 1000)
+		data, err := format.ReadFile(fs, "a/"+format.MetaPropertiesFile, 1000)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := fs.MkdirAll("b"); err != nil {
 			t.Fatal(err)
 		}
-		if err := writeFileAtomic(fs, "b/"+metaPropertiesFile, data); err != nil {
+		if err := vfs.WriteFileAtomic(fs, "b/"+format.MetaPropertiesFile, data); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 {

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // An obsolete log is a stray that may be deleted: the metadata records that the balancer has rebuilt the replica elsewhere
@@ -28,7 +31,7 @@ type Obsolete struct {
 
 // StrayObsoleteLog is StrayLog for a log that DeleteObsolete may delete later. After a crash in between it is an ordinary stray.
 func (m *Manager) StrayObsoleteLog(tp TopicPartition) error {
-	return m.takeOut(tp, strayDirSuffix, m.markObsolete)
+	return m.takeOut(tp, format.StrayDirSuffix, m.markObsolete)
 }
 
 func (m *Manager) markObsolete(l *Log, to string) error {
@@ -70,7 +73,7 @@ func (m *Manager) DeleteObsolete(o Obsolete) (deleted bool, err error) {
 		return false, err
 	} else if err == nil {
 		from := path.Join(s.dir.path, s.name)
-		to := strings.TrimSuffix(from, strayDirSuffix) + deleteDirSuffix
+		to := strings.TrimSuffix(from, format.StrayDirSuffix) + format.DeleteDirSuffix
 		if err := s.dir.fs.Rename(from, to); err != nil {
 			return false, err
 		}
@@ -109,7 +112,7 @@ func (m *Manager) IsObsolete(tp TopicPartition, id TopicID) (obsolete bool) {
 // KeepObsoleteLogs turns all obsolete logs into ordinary strays, which only an operator deletes.
 func (m *Manager) KeepObsoleteLogs() error {
 	for _, o := range m.ObsoleteLogs() {
-		if err := removeDurably(o.stray.dir.fs, o.stray.obsoleteFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.RemoveDurably(o.stray.dir.fs, o.stray.obsoleteFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		m.mu.Lock()

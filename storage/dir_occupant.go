@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -43,15 +44,15 @@ func (d *logDir) occupantOf(fsys vfs.FS, name string) (occupant, error) {
 		return emptyDirectory, nil
 	case slices.ContainsFunc(files, holdsRecords):
 		return logWithRecords, nil
-	case areLogs(files):
+	case format.HasLogFile(files):
 		return emptyLog, nil
 	}
 	return noOccupant, protocol.Errorf(kerr.KafkaStorageError, "%s holds files that are no log's: they have to go elsewhere first", name)
 }
 
 func holdsRecords(f vfs.Info) bool {
-	_, suffix, ok := parseFileName(f.Name)
-	return ok && (suffix == logSuffix || suffix == nextSuffix) && f.Size > 0
+	_, suffix, ok := format.ParseFileName(f.Name)
+	return ok && (suffix == format.LogSuffix || suffix == format.NextSuffix) && f.Size > 0
 }
 
 // vacate frees the name to which the directory of a log is about to be renamed. A rename that fails would take the whole
@@ -81,7 +82,7 @@ func (m *Manager) takeUnloaded(d *logDir, tp TopicPartition, id TopicID, cfg Log
 		return l, l.loadLate()
 	}
 	to := m.strayName(d, tp)
-	if err := renameDurably(d.fs, l.path, to); err != nil {
+	if err := vfs.RenameDurably(d.fs, l.path, to); err != nil {
 		return nil, d.failOpen(err)
 	}
 	m.noteStray(d, path.Base(to))

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -54,7 +56,7 @@ func (s *site) restart() {
 
 func (s *site) create(tp TopicPartition, id byte) *Log {
 	s.t.Helper()
-	l, err := s.CreateLogIn(s.a, tp, TopicID{id}, DefaultLogConfig())
+	l, err := s.CreateLogIn(s.a, tp, TopicID{id}, logconfig.Default())
 	s.must(err)
 	return l
 }
@@ -111,8 +113,8 @@ func TestRecreatedTopicWritesCheckpointsOnce(t *testing.T) {
 	if n := writes.Load(); n != 2 {
 		t.Errorf("%d writes of two checkpoints", n)
 	}
-	for _, file := range []string{recoveryPointFile, highWatermarkFile} {
-		offsets, err := readOffsets(disk, filepath.Join(s.a, file))
+	for _, file := range []string{format.RecoveryPointFile, format.HighWatermarkFile} {
+		offsets, err := format.ReadOffsets(disk, filepath.Join(s.a, file))
 		if err != nil || len(offsets) != 1 || offsets[other] != 1 {
 			t.Errorf("%s has %v, %v", file, offsets, err)
 		}
@@ -219,7 +221,7 @@ func TestMoveOntoALinkToItself(t *testing.T) {
 			s.written(siteLog)
 		}
 		s.must(os.Symlink(l.path, filepath.Join(s.b, "t-0")))
-		if _, err := s.BeginMove(l, s.b); !errors.Is(err, kerr.KafkaStorageError) || s.DirErr(s.b) != nil || !isLog(s.disk, l.path) {
+		if _, err := s.BeginMove(l, s.b); !errors.Is(err, kerr.KafkaStorageError) || s.DirErr(s.b) != nil || !format.IsLog(s.disk, l.path) {
 			t.Errorf("the move: %v; its destination: %v", err, s.DirErr(s.b))
 		}
 		s.stop()
@@ -232,11 +234,11 @@ func TestEditedFiles(t *testing.T) {
 		"BOM":             func(s string) string { return "\ufeff" + s },
 		"trailing blanks": func(s string) string { return strings.ReplaceAll(s, "\n", " \n") + "\n" },
 	} {
-		id, err := parsePartitionMeta(name, []byte(edit(string(formatPartitionMeta(TopicID{7})))))
+		id, err := format.ParsePartitionMeta(name, []byte(edit(string(format.EncodePartitionMeta(TopicID{7})))))
 		if err != nil || id != (TopicID{7}) {
 			t.Errorf("%s: topic id %v, %v", name, id, err)
 		}
-		offsets, err := parseOffsets(name, []byte(edit("0\n1\nt 0 5\n")))
+		offsets, err := format.ParseOffsets(name, []byte(edit("0\n1\nt 0 5\n")))
 		if err != nil || offsets[siteLog] != 5 {
 			t.Errorf("%s: offsets %v, %v", name, offsets, err)
 		}

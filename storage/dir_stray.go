@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -35,7 +36,7 @@ func (s strayLog) unique() string { return s.name[strings.LastIndexByte(s.name, 
 
 // StrayLog takes a log out of service and makes its directory a stray. A power cut before SyncStrays may bring the log back.
 func (m *Manager) StrayLog(tp TopicPartition) error {
-	return m.takeOut(tp, strayDirSuffix, func(l *Log, to string) error {
+	return m.takeOut(tp, format.StrayDirSuffix, func(l *Log, to string) error {
 		m.noteStray(l.dir, path.Base(to))
 		return nil
 	})
@@ -91,18 +92,18 @@ func (m *Manager) strayName(d *logDir, tp TopicPartition) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.deleteID++
-	return m.outName(&Log{tp: tp, dir: d}, strayDirSuffix, m.deleteID)
+	return m.outName(&Log{tp: tp, dir: d}, format.StrayDirSuffix, m.deleteID)
 }
 
 // noteStray is called with the name of each stray that is found or made in a log directory.
 func (m *Manager) noteStray(d *logDir, name string) {
 	d.strayCount.stale.Store(true)
-	log, _, _ := parseAside(name)
-	tp, ok := parseLogDir(log)
+	log, _, _ := format.ParseAside(name)
+	tp, ok := format.ParseLogDir(log)
 	if !ok {
 		return // a long name was cut
 	}
-	id := storedID(d.fs, path.Join(d.path, name))
+	id := format.StoredID(d.fs, path.Join(d.path, name))
 	if id == (TopicID{}) {
 		return
 	}
@@ -167,7 +168,7 @@ func (m *Manager) recall(s strayLog) error {
 		if err := d.vacate(l.path); err != nil {
 			return nil, err
 		}
-		if err := renameDurably(d.fs, path.Join(d.path, s.name), l.path); err != nil {
+		if err := vfs.RenameDurably(d.fs, path.Join(d.path, s.name), l.path); err != nil {
 			return nil, d.failOpen(err)
 		}
 		d.strayCount.stale.Store(true)
@@ -243,6 +244,6 @@ func (m *Manager) countStrays(d *logDir, now time.Time) {
 }
 
 func isStray(e vfs.Info) bool {
-	_, suffix, ok := parseAside(e.Name)
-	return ok && e.Dir && suffix == strayDirSuffix
+	_, suffix, ok := format.ParseAside(e.Name)
+	return ok && e.Dir && suffix == format.StrayDirSuffix
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -126,7 +127,7 @@ func TestEmptyLogBesideAStrayOutlastsAPowerCut(t *testing.T) {
 		}
 		then(r.m)
 		for seed := range uint64(20) {
-			if id := storedID(r.mem.CrashClone(seed), l.path); id != l.ID() {
+			if id := format.StoredID(r.mem.CrashClone(seed), l.path); id != l.ID() {
 				t.Errorf("%s, seed %d: the log has the topic id %s", name, seed, id)
 				break
 			}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -47,7 +49,7 @@ func TestOneDirectoryHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	create := func(dir string, n int32) error {
-		_, err := m.CreateLogIn(dir, TopicPartition{Topic: "t", Partition: n}, TopicID{1}, DefaultLogConfig())
+		_, err := m.CreateLogIn(dir, TopicPartition{Topic: "t", Partition: n}, TopicID{1}, logconfig.Default())
 		return err
 	}
 	for n, dir := range []string{"a", "b"} {
@@ -116,7 +118,7 @@ func TestOneDirectoryFails(t *testing.T) {
 	}
 	logs := map[string]*Log{}
 	for i := range 4 {
-		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: int32(i)}, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: int32(i)}, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +153,7 @@ func TestOneDirectoryFails(t *testing.T) {
 		t.Fatalf("a failed directory came back: %v", err)
 	}
 	for i := range 3 {
-		l, err := m.CreateLog(TopicPartition{Topic: "new", Partition: int32(i)}, TopicID{2}, DefaultLogConfig())
+		l, err := m.CreateLog(TopicPartition{Topic: "new", Partition: int32(i)}, TopicID{2}, logconfig.Default())
 		if err != nil || l.Dir() != "b" {
 			t.Fatal(err)
 		}
@@ -244,7 +246,7 @@ func TestUnusedLogsHoldNoFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close(t.Context())
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +278,7 @@ func tryTooManyOpenFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,23 +293,23 @@ func tryTooManyOpenFiles(t *testing.T) {
 		return nil
 	})
 	other := TopicPartition{Topic: "t", Partition: 1}
-	if _, err := m.CreateLog(other, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
+	if _, err := m.CreateLog(other, TopicID{1}, logconfig.Default()); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Fatal(err)
 	}
 	if err := l.Flush(); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Fatal(err)
 	}
-	if err := m.checkpoint(m.dirs[0], highWatermarkFile); !errors.Is(err, kerr.KafkaStorageError) {
+	if err := m.checkpoint(m.dirs[0], format.HighWatermarkFile); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Fatal(err)
 	}
 	faulty.SetRule(nil)
 	if err := m.dirs[0].err(); err != nil {
 		t.Fatalf("the directory is offline: %v", err)
 	}
-	if _, err := m.CreateLog(other, TopicID{1}, DefaultLogConfig()); err != nil {
+	if _, err := m.CreateLog(other, TopicID{1}, logconfig.Default()); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(l.Flush(), m.checkpoint(m.dirs[0], highWatermarkFile)); err != nil {
+	if err := errors.Join(l.Flush(), m.checkpoint(m.dirs[0], format.HighWatermarkFile)); err != nil {
 		t.Fatal(err)
 	}
 	// All that was flushed is there after a power cut.
@@ -369,7 +371,7 @@ func TestLogInTwoDirectories(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					l, err := m.CreateLog(tp, ids[n], DefaultLogConfig())
+					l, err := m.CreateLog(tp, ids[n], logconfig.Default())
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -449,7 +451,7 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -505,7 +507,7 @@ func TestFlushOfADeletedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -549,7 +551,7 @@ type createGate struct {
 }
 
 func (g *createGate) Create(name string) (vfs.File, error) {
-	if g.before != nil && strings.HasSuffix(name, nextSuffix) {
+	if g.before != nil && strings.HasSuffix(name, format.NextSuffix) {
 		g.before()
 	}
 	return g.FS.Create(name)
@@ -562,7 +564,7 @@ func TestDeleteWhileTheSpareIsMade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,8 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
 )
 
 // Draft is a log that a restore builds from copied batches. Until Finish, its directory has a name that no start takes for a log's. The
@@ -127,7 +129,7 @@ func (d *Draft) SetOrigin(origin int64) error {
 	}
 	d.log.housekeepingMu.Lock()
 	defer d.log.housekeepingMu.Unlock()
-	return d.log.storeCompaction(agreed.State{Origin: origin, Foreign: d.End()}, cleanerNotes{})
+	return d.log.storeCompaction(agreed.State{Origin: origin, Foreign: d.End()}, cleaner.Notes{})
 }
 
 // Finish makes the draft durable, and takes it into service as the log of its partition. A log that the partition had becomes a
@@ -201,7 +203,7 @@ func (d *Draft) saveStart() error {
 		return nil
 	}
 	d.log.dir.setInstalling(d)
-	return d.m.checkpoint(d.log.dir, logStartFile)
+	return d.m.checkpoint(d.log.dir, format.LogStartFile)
 }
 
 // install renames a sealed draft and loads it, within addLog. The new name is durable after the next flush.

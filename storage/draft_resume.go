@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A resumable draft is in the directory <topic>-<partition>.<content>-draft. The next process recovers the draft like any log after a
@@ -15,10 +18,10 @@ func (m *Manager) draftPath(d *logDir, o DraftOptions) string {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.deleteID++
-		return m.outName(&Log{tp: o.TopicPartition, dir: d}, deleteDirSuffix, m.deleteID)
+		return m.outName(&Log{tp: o.TopicPartition, dir: d}, format.DeleteDirSuffix, m.deleteID)
 	}
-	name, unique := o.String(), fmt.Sprintf(".%x%s", o.Content, draftDirSuffix)
-	return path.Join(d.path, name[:min(len(name), longestName-len(unique))]+unique)
+	name, unique := o.String(), fmt.Sprintf(".%x%s", o.Content, format.DraftDirSuffix)
+	return path.Join(d.path, name[:min(len(name), format.LongestName-len(unique))]+unique)
 }
 
 // ResumeDraft returns the draft with the same Content that an earlier process has left in a log directory. It returns nil if there is no
@@ -76,13 +79,13 @@ func (m *Manager) RemoveLeftDrafts() {
 // removeDraft frees the space of a resumable draft at once, because a restore runs before the background work starts. The rename comes
 // first, so that no process resumes a draft that lacks some of its files.
 func (m *Manager) removeDraft(d *logDir, name string) {
-	if !strings.HasSuffix(name, draftDirSuffix) {
+	if !strings.HasSuffix(name, format.DraftDirSuffix) {
 		m.removeLater(d, name, m.opts.Now())
 		return
 	}
 	to, err := m.draftPath(d, DraftOptions{TopicPartition: TopicPartition{Topic: "draft"}}), d.err()
 	if err == nil {
-		err = renameDurably(m.opts.FS, name, to)
+		err = vfs.RenameDurably(m.opts.FS, name, to)
 	}
 	if err == nil {
 		_, err = removeLog(m.opts.FS, to)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -26,7 +27,7 @@ func TestDumpLogSegments(t *testing.T) {
 
 func testDump(t *testing.T, libs string, clean bool) {
 	r := newRig(7)
-	r.cfg = DefaultLogConfig()
+	r.cfg = logconfig.Default()
 	r.cfg.SegmentBytes, r.cfg.IndexIntervalBytes = 20_000, 1000
 	root := t.TempDir()
 	if err := r.openDirs(vfs.OS{}, root); err != nil {

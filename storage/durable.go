@@ -1,5 +1,7 @@
 package storage
 
+import "github.com/gregor-broker/gregor/storage/logfile"
+
 // Records become durable in two ways. A flush (flush.go) syncs all files of a log, and moves its recovery point. A sync only makes the
 // records survive a power cut, in the directory's journal or in their segment, and leaves the indexes and the leader epochs to recovery.
 // Producers wait for syncs. This file is a log's part in them, tail_unsynced.go says what they have to write, and syncer.go runs them.
@@ -69,7 +71,7 @@ func (l *Log) syncInSegment(t unsyncedTail) error {
 		return l.flushInService()
 	}
 	var syncErr error
-	if t.to.seg.use(func(h *handle) error { syncErr = h.sync(); return nil }) != nil {
+	if t.to.seg.use(func(h *logfile.Handle) error { syncErr = h.Sync(); return nil }) != nil {
 		return l.flushInService() // the segment is gone, or cannot be opened
 	}
 	if syncErr != nil {

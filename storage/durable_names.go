@@ -6,6 +6,10 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logdir"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A log can use the journal once its topic id and its names are durable, which takes a disk write for each log. Background tasks do that
@@ -43,7 +47,7 @@ func (l *Log) beginOfNewLog() (begin position, isNew bool) {
 // syncNewLogInBackground is syncNewLog for a log that this process has made with a topic id. It holds no lock while it waits for the disk,
 // and waits for no lock, so a disk that hangs blocks nothing more because of it. The log's first sync does what it leaves undone.
 func (l *Log) syncNewLogInBackground() {
-	err := syncPath(l.files, path.Join(l.path, partitionMetaFile))
+	err := vfs.SyncPath(l.files, path.Join(l.path, format.PartitionMetaFile))
 	if err == nil {
 		err = l.files.SyncDir(l.path)
 	}
@@ -88,7 +92,7 @@ func (m *Manager) syncNewLogs(d *logDir, _ time.Time) {
 	d.logsPrepared = made
 	_ = parallel(newLogSyncsAtOnce, logs, func(l *Log) error {
 		if l.stopped.Load() {
-			return errClosed
+			return logdir.ErrClosed
 		}
 		l.syncNewLogInBackground()
 		return nil

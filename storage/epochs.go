@@ -5,6 +5,9 @@ import (
 	"path"
 	"slices"
 	"sort"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // epochCache knows where each leader epoch began (KIP-101). It is a plain value guarded by Log.epochMu; the file is written
@@ -182,5 +185,5 @@ func (l *Log) removeEpochs() error {
 	l.epochMu.Lock()
 	l.epochs = epochCache{}
 	l.epochMu.Unlock()
-	return removeDurably(l.fs, path.Join(l.path, epochFile))
+	return vfs.RemoveDurably(l.fs, path.Join(l.path, format.EpochFile))
 }

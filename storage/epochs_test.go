@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -24,7 +25,7 @@ func TestEmptyLogKeepsTheEpochOfItsLastRecord(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewMem()
-			m, l := openCompact(t, disk, "/d", DefaultLogConfig(), CleanerConfig{})
+			m, l := openCompact(t, disk, "/d", logconfig.Default(), CleanerConfig{})
 			for _, epoch := range []int32{3, 4} {
 				if _, err := l.AppendAsLeader(oneRecord("k", "v", time.Now().UnixMilli()), AppendOptions{Version: 9, LeaderEpoch: epoch}); err != nil {
 					t.Fatal(err)
@@ -44,7 +45,7 @@ func TestEmptyLogKeepsTheEpochOfItsLastRecord(t *testing.T) {
 				if err := m.Close(context.Background()); err != nil {
 					t.Fatal(err)
 				}
-				m, l = openCompact(t, disk, "/d", DefaultLogConfig(), CleanerConfig{})
+				m, l = openCompact(t, disk, "/d", logconfig.Default(), CleanerConfig{})
 			}
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -94,7 +95,7 @@ func TestJournaledRecordsSurviveAFailedSyncOfTheirSegment(t *testing.T) {
 				r.appendAndSync(0)
 			}
 			r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-				if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logSuffix) {
+				if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, format.LogSuffix) {
 					return &vfs.Fault{Err: syscall.EIO, LosesWrites: true, Like: like}
 				}
 				return nil
@@ -113,13 +114,13 @@ func TestRecoveryWritesOnlyTheTailAgainAndSyncsNoSegment(t *testing.T) {
 	r := newJournalRig(t, 2, 1<<20)
 	r.append(0, 0)
 	r.append(1, 0)
-	must(t, errors.Join(r.logs[0].Flush(), r.logs[1].Flush(), r.m.checkpoint(r.m.dirs[0], recoveryPointFile)))
+	must(t, errors.Join(r.logs[0].Flush(), r.logs[1].Flush(), r.m.checkpoint(r.m.dirs[0], format.RecoveryPointFile)))
 	for range 100 {
 		r.append(1, 0)
 	}
 	var got []string
 	m, err := openJournaled(vfs.NewFaulty(r.mem.KillClone(), func(op vfs.Op) *vfs.Fault {
-		if (op.Kind == vfs.OpWrite || op.Kind == vfs.OpSync) && strings.HasSuffix(op.Name, logSuffix) {
+		if (op.Kind == vfs.OpWrite || op.Kind == vfs.OpSync) && strings.HasSuffix(op.Name, format.LogSuffix) {
 			got = append(got, fmt.Sprint(op.Kind, " ", path.Dir(op.Name)))
 		}
 		return nil

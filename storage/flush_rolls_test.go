@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -69,7 +70,7 @@ func TestFollowerFlushesRolledSegmentsWithoutWaiting(t *testing.T) {
 		must(t, followUntil(r.l, 2, gap))
 		syncing, idle, seen := make(chan chan struct{}), make(chan struct{}), map[string]bool{}
 		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-			if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, logSuffix) || seen[op.Name] {
+			if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, format.LogSuffix) || seen[op.Name] {
 				return nil
 			}
 			seen[op.Name] = true // a second fsync has nothing to write
@@ -155,7 +156,7 @@ func TestCleanupHoldsNoLockWhileItSyncsABacklog(t *testing.T) {
 		r.l.SetHighWatermark(r.l.LogEndOffset())
 		unlocked := 0
 		r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logSuffix) && r.l.housekeepingMu.TryLock() {
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, format.LogSuffix) && r.l.housekeepingMu.TryLock() {
 				r.l.housekeepingMu.Unlock()
 				unlocked++
 			}
@@ -191,7 +192,7 @@ func TestRolledSegmentIsFlushedAlthoughTheNextFileCannotBeCreated(t *testing.T) 
 	r.cfg.SegmentBytes = r.l.tail.size // so that the log wants a spare
 	r.l.SetConfig(r.cfg)
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, nextSuffix) {
+		if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, format.NextSuffix) {
 			return &vfs.Fault{Err: syscall.EMFILE}
 		}
 		return nil

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -17,7 +19,7 @@ func TestTruncateDropsEpochsWithoutRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +73,7 @@ func TestShortenedLogIsNoCleanShutdown(t *testing.T) {
 		}
 		m := open()
 		tp := TopicPartition{Topic: "t", Partition: 0}
-		l, err := m.CreateLog(tp, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(tp, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +84,7 @@ func TestShortenedLogIsNoCleanShutdown(t *testing.T) {
 		if err := m.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := writeFileAtomic(fs, "d/"+highWatermarkFile, formatOffsets(map[TopicPartition]int64{tp: hw})); err != nil {
+		if err := vfs.WriteFileAtomic(fs, "d/"+format.HighWatermarkFile, format.EncodeOffsets(map[TopicPartition]int64{tp: hw})); err != nil {
 			t.Fatal(err)
 		}
 		want := int64(7)
@@ -109,7 +111,7 @@ func TestMissingLogIsNoCleanShutdown(t *testing.T) {
 		}
 		m := open()
 		for n, records := range [][]protocol.Record{three(), nil} { // t-0 in a, t-1 in b
-			l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: int32(n)}, TopicID{1}, DefaultLogConfig())
+			l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: int32(n)}, TopicID{1}, logconfig.Default())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -153,7 +155,7 @@ func TestFollowerAcrossLargeGap(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
-			cfg := DefaultLogConfig()
+			cfg := logconfig.Default()
 			cfg.Compact, cfg.Delete, cfg.IndexIntervalBytes = true, false, 1
 			m, l := openCompact(t, fs, "d", cfg, CleanerConfig{})
 			for _, off := range offsets {

@@ -7,11 +7,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 func TestLaterVersionEndsTheStartBeforeAnyWrite(t *testing.T) {
-	const file = "/b/" + metaPropertiesFile
+	const file = "/b/" + format.MetaPropertiesFile
 	for text, later := range map[string]bool{
 		"node.id=1\nversion=2\n":  true,
 		"node.id=1\nversion=10\n": true,
@@ -23,7 +24,7 @@ func TestLaterVersionEndsTheStartBeforeAnyWrite(t *testing.T) {
 		"node.id=1\nversion=-2\n": false,
 	} {
 		mem := vfs.NewMem()
-		if err := errors.Join(mem.MkdirAll("/b"), writeFileAtomic(mem, file, []byte(text))); err != nil {
+		if err := errors.Join(mem.MkdirAll("/b"), vfs.WriteFileAtomic(mem, file, []byte(text))); err != nil {
 			t.Fatal(err)
 		}
 		var changes []vfs.Op
@@ -42,7 +43,7 @@ func TestLaterVersionEndsTheStartBeforeAnyWrite(t *testing.T) {
 		switch {
 		case !later && err != nil:
 			t.Errorf("%q: %v", text, err)
-		case later && (!isLaterFormat(err) || !strings.HasPrefix(err.Error(), file+" has version=")):
+		case later && (!format.IsLaterFormat(err) || !strings.HasPrefix(err.Error(), file+" has version=")):
 			t.Errorf("%q: the start ends with %v", text, err)
 		case later && len(changes) > 0:
 			t.Errorf("%q: the start has changed files: %v", text, changes)
@@ -52,11 +53,11 @@ func TestLaterVersionEndsTheStartBeforeAnyWrite(t *testing.T) {
 
 func TestLaterVersionEndsTheStartAfterAFailedRead(t *testing.T) {
 	mem := vfs.NewMem()
-	if err := errors.Join(mem.MkdirAll("/b"), writeFileAtomic(mem, "/b/"+metaPropertiesFile, []byte("version=2\n"))); err != nil {
+	if err := errors.Join(mem.MkdirAll("/b"), vfs.WriteFileAtomic(mem, "/b/"+format.MetaPropertiesFile, []byte("version=2\n"))); err != nil {
 		t.Fatal(err)
 	}
 	disk := vfs.NewFaulty(mem, vfs.FailNth(0, vfs.Fault{Err: syscall.EIO}, vfs.OpRead))
-	if _, err := Open(Options{FS: disk, Dirs: []string{"/a", "/b"}, NodeID: 1}); !isLaterFormat(err) {
+	if _, err := Open(Options{FS: disk, Dirs: []string{"/a", "/b"}, NodeID: 1}); !format.IsLaterFormat(err) {
 		t.Errorf("the start ends with %v", err)
 	}
 }

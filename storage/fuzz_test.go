@@ -2,74 +2,17 @@ package storage
 
 import (
 	"bytes"
-	"errors"
-	"maps"
 	"math"
 	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-// The fuzz targets feed files as a broken disk, or somebody's hand, might leave them.
-
-func FuzzSnapshot(f *testing.F) {
-	ps := newProducers()
-	f.Add(ps.snapshot())
-	ps.apply(protocol.AppendBatch(nil, protocol.BatchParams{Transactional: true, Producer: &protocol.Producer{ID: 5, Epoch: 2, BaseSequence: 9}}, three()))
-	f.Add(ps.snapshot())
-	f.Fuzz(func(t *testing.T, data []byte) {
-		ps := newProducers()
-		if err := ps.restore("x", data); err != nil {
-			var corrupt *CorruptError
-			if !errors.As(err, &corrupt) {
-				t.Fatal(err)
-			}
-			return
-		}
-		again := newProducers()
-		if err := again.restore("y", ps.snapshot()); err != nil {
-			t.Fatal(err)
-		}
-		if !slices.Equal(ps.list(), again.list()) {
-			t.Fatalf("%v became %v", ps.list(), again.list())
-		}
-	})
-}
-
-func FuzzCheckpoints(f *testing.F) {
-	f.Add([]byte("0\n2\na 0 5\nb 1 7\n"))
-	f.Add([]byte("0\n2\n1 5\n2 7\n"))
-	f.Add([]byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAA\n"))
-	f.Add([]byte(`{"version":0,"brokerEpoch":7}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if offsets, err := parseOffsets("x", data); err == nil {
-			again, err := parseOffsets("y", formatOffsets(offsets))
-			if err != nil || !maps.Equal(offsets, again) {
-				t.Fatalf("%v became %v, %v", offsets, again, err)
-			}
-		}
-		if entries, err := parseEpochs("x", data); err == nil {
-			again, err := parseEpochs("y", formatEpochs(entries))
-			if err != nil || !slices.Equal(entries, again) {
-				t.Fatalf("%v became %v, %v", entries, again, err)
-			}
-		}
-		if id, err := parsePartitionMeta("x", data); err == nil {
-			if again, err := parsePartitionMeta("y", formatPartitionMeta(id)); err != nil || again != id {
-				t.Fatal(id, again, err)
-			}
-		}
-		if marker, ok := parseCleanShutdown(data); ok {
-			again, ok := parseCleanShutdown(formatCleanShutdown(marker))
-			if !ok || again.BrokerEpoch != marker.BrokerEpoch || !slices.Equal(again.Directories, marker.Directories) {
-				t.Fatal(marker, again)
-			}
-		}
-	})
-}
 
 // FuzzIndex loads any bytes as the indexes of a good log. Reads must find what is there, with or without their help.
 func FuzzIndex(f *testing.F) {
@@ -78,7 +21,7 @@ func FuzzIndex(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 5, 0, 0, 0, 17}, []byte{0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 2}, false)
 	f.Fuzz(func(t *testing.T, offsets, times []byte, sealed bool) {
 		r := newRig(1)
-		r.cfg = DefaultLogConfig()
+		r.cfg = logconfig.Default()
 		fs := vfs.NewMem()
 		if err := r.open(fs); err != nil {
 			t.Fatal(err)
@@ -101,8 +44,8 @@ func FuzzIndex(f *testing.F) {
 		if err := r.m.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		put(t, fs, "data/"+rigPartition.String()+"/"+fileName(0, offsetsSuffix), offsets)
-		put(t, fs, "data/"+rigPartition.String()+"/"+fileName(0, timesSuffix), times)
+		put(t, fs, "data/"+rigPartition.String()+"/"+format.FileName(0, format.OffsetsSuffix), offsets)
+		put(t, fs, "data/"+rigPartition.String()+"/"+format.FileName(0, format.TimesSuffix), times)
 		if err := r.open(fs); err != nil {
 			t.Fatal(err)
 		}
@@ -138,8 +81,8 @@ func FuzzRecovery(f *testing.F) {
 		if err := fs.MkdirAll(dir); err != nil {
 			t.Fatal(err)
 		}
-		put(t, fs, dir+fileName(0, logSuffix), log)
-		put(t, fs, dir+fileName(1, nextSuffix), next)
+		put(t, fs, dir+format.FileName(0, format.LogSuffix), log)
+		put(t, fs, dir+format.FileName(1, format.NextSuffix), next)
 		want := wholeFront(log)
 		r := newRig(1)
 		if err := r.open(fs); err != nil {
@@ -178,7 +121,7 @@ func wholeFront(segment []byte) *model {
 	for i, b := range whole {
 		contradicted := b.BaseOffset() > front.end && i+1 < len(whole) &&
 			front.end < whole[i+1].BaseOffset() && whole[i+1].BaseOffset() <= b.LastOffset()
-		if contradicted || whyBroken(b, 0, front.end) != "" {
+		if contradicted || logfile.WhyBroken(b, 0, front.end) != "" {
 			break
 		}
 		front.append(b)
@@ -196,9 +139,9 @@ func FuzzAppend(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, records []byte, strict bool, flavour int8) {
 		r := newRig(1)
-		r.cfg = DefaultLogConfig()
+		r.cfg = logconfig.Default()
 		if strict {
-			r.cfg.Validation = Strict
+			r.cfg.Validation = logconfig.Strict
 		}
 		switch flavour {
 		case 1:
@@ -233,34 +176,7 @@ func put(t *testing.T, fs vfs.FS, name string, data []byte) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := writeFull(f, data, 0); err != nil {
+	if err := vfs.WriteFull(f, data, 0); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func FuzzProperties(f *testing.F) {
-	f.Add([]byte("\ufeff#by hand\r\nnode.id = 1\r\ncluster.id=c\r\ngregor.directories=AAAAAAAAQACAAAAAAAAAAQ, AAAAAAAAQACAAAAAAAAAAg\r\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if p, err := parseIdentity("x", data); err == nil && p.NodeID >= 0 {
-			again, err := parseIdentity("y", p.format())
-			if p.version = 1; err != nil || !again.equal(&p) {
-				t.Fatalf("%+v became %+v, %v", p, again, err)
-			}
-		}
-	})
-}
-
-func FuzzTxnIndex(f *testing.F) {
-	f.Add(appendAborted(nil, abortedTxn{7, 1, 5, 6}))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if entries, err := parseTxnIndex("x", data); err == nil {
-			var out []byte
-			for _, e := range entries {
-				out = appendAborted(out, e)
-			}
-			if !bytes.Equal(out, data) {
-				t.Fatalf("%x became %x", data, out)
-			}
-		}
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
@@ -18,7 +19,7 @@ func guardLog(t testing.TB, fs vfs.FS, dir string) *Log {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := m.CreateLog(TopicPartition{Topic: "guard", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "guard", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,8 +40,8 @@ func TestAppendAllocations(t *testing.T) {
 	l := guardLog(t, vfs.OS{}, t.TempDir())
 	now := time.Now()
 	strict := guardLog(t, vfs.OS{}, t.TempDir())
-	cfg := DefaultLogConfig()
-	cfg.Validation = Strict
+	cfg := logconfig.Default()
+	cfg.Validation = logconfig.Strict
 	strict.SetConfig(cfg)
 	for name, c := range map[string]struct {
 		l *Log

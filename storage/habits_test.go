@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
@@ -56,7 +58,7 @@ func (h *habits) each(do func(name string) error, suffixes ...string) error {
 }
 
 func (h *habits) checkpoints(do func(name string) error) error {
-	return errors.Join(do(recoveryPointFile), do(logStartFile), do(highWatermarkFile), do(cleanerFile))
+	return errors.Join(do(format.RecoveryPointFile), do(format.LogStartFile), do(format.HighWatermarkFile), do(format.CleanerFile))
 }
 
 // link moves a directory elsewhere and leaves a link to it.
@@ -94,24 +96,26 @@ var kafkaHabits = []habit{
 		return errors.Join(os.Mkdir(h.path("segments"), 0o755), h.each(func(name string) error {
 			to := h.path("segments", filepath.Base(name))
 			return errors.Join(os.Rename(name, to), os.Symlink(to, name))
-		}, logSuffix))
+		}, format.LogSuffix))
 	}},
 	{name: "put the partition behind a link to a disk that is not mounted", loses: true, gone: true, unmounted: true, do: func(h *habits) error {
 		return errors.Join(h.link(h.log), os.Rename(h.path("elsewhere-t-0"), h.path("not-mounted")))
 	}},
-	{name: "remove the offset indexes", do: func(h *habits) error { return h.each(os.Remove, offsetsSuffix) }},
-	{name: "remove all indexes", do: func(h *habits) error { return h.each(os.Remove, offsetsSuffix, timesSuffix, txnSuffix) }},
-	{name: "remove the producer snapshots", do: func(h *habits) error { return h.each(os.Remove, snapshotSuffix) }},
-	{name: "remove the leader epochs", do: func(h *habits) error { return removeIfThere(filepath.Join(h.log, epochFile)) }},
+	{name: "remove the offset indexes", do: func(h *habits) error { return h.each(os.Remove, format.OffsetsSuffix) }},
+	{name: "remove all indexes", do: func(h *habits) error {
+		return h.each(os.Remove, format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix)
+	}},
+	{name: "remove the producer snapshots", do: func(h *habits) error { return h.each(os.Remove, format.SnapshotSuffix) }},
+	{name: "remove the leader epochs", do: func(h *habits) error { return removeIfThere(filepath.Join(h.log, format.EpochFile)) }},
 	{name: "remove the checkpoints", do: func(h *habits) error {
 		return h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) })
 	}},
 	{name: "remove the checkpoints, the saved offsets and the producer snapshots", clean: true, do: func(h *habits) error {
-		return errors.Join(h.each(os.Remove, snapshotSuffix, savedOffsetsFile), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
+		return errors.Join(h.each(os.Remove, format.SnapshotSuffix, format.SavedOffsetsFile), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
 	}},
 	{name: "remove the old producer snapshots, and move the partition to a new disk", do: func(h *habits) error {
 		h.dirs = append(h.dirs, h.path("c"))
-		snapshots, err := filepath.Glob(filepath.Join(h.log, "*"+snapshotSuffix))
+		snapshots, err := filepath.Glob(filepath.Join(h.log, "*"+format.SnapshotSuffix))
 		for _, name := range snapshots[:len(snapshots)-2] {
 			err = errors.Join(err, os.Remove(name))
 		}
@@ -141,14 +145,14 @@ var kafkaHabits = []habit{
 		return errors.Join(os.RemoveAll(h.log), copyAll(h.path("b", "t-0"), filepath.Join(h.old, "a", "t-0")))
 	}},
 	{name: "remove the newest segment", loses: true, do: func(h *habits) error {
-		files, err := filepath.Glob(filepath.Join(h.log, "*"+logSuffix))
+		files, err := filepath.Glob(filepath.Join(h.log, "*"+format.LogSuffix))
 		return errors.Join(err, os.Remove(slices.Max(files)))
 	}},
 	{name: "empty the partition", loses: true, gone: true, do: func(h *habits) error { return h.each(os.Remove, "") }},
-	{name: "remove all segments", loses: true, do: func(h *habits) error { return h.each(os.Remove, logSuffix) }},
+	{name: "remove all segments", loses: true, do: func(h *habits) error { return h.each(os.Remove, format.LogSuffix) }},
 	{name: "empty the partition but for its id", loses: true, do: func(h *habits) error {
 		return h.each(func(name string) error {
-			if filepath.Base(name) == partitionMetaFile {
+			if filepath.Base(name) == format.PartitionMetaFile {
 				return nil
 			}
 			return os.Remove(name)
@@ -158,16 +162,16 @@ var kafkaHabits = []habit{
 		return errors.Join(os.RemoveAll(h.log), h.checkpoints(func(name string) error { return removeIfThere(h.path("a", name)) }))
 	}},
 	{name: "restore an old copy of all visible files", loses: true, do: func(h *habits) error {
-		marker, old := h.path("a", cleanShutdownFile), filepath.Join(h.old, "a", cleanShutdownFile)
+		marker, old := h.path("a", format.CleanShutdownFile), filepath.Join(h.old, "a", format.CleanShutdownFile)
 		if err := errors.Join(os.Remove(old), os.Rename(marker, old)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		return errors.Join(os.RemoveAll(h.path("a")), copyAll(h.path("a"), filepath.Join(h.old, "a")))
 	}},
 	// A log without the id of its topic is set aside, and an empty one takes its place.
-	{name: "remove the topic id", loses: true, do: func(h *habits) error { return h.each(os.Remove, partitionMetaFile) }},
+	{name: "remove the topic id", loses: true, do: func(h *habits) error { return h.each(os.Remove, format.PartitionMetaFile) }},
 	{name: "change the topic id", loses: true, do: func(h *habits) error {
-		return os.WriteFile(filepath.Join(h.log, partitionMetaFile), formatPartitionMeta(TopicID{8}), 0o600)
+		return os.WriteFile(filepath.Join(h.log, format.PartitionMetaFile), format.EncodePartitionMeta(TopicID{8}), 0o600)
 	}},
 	{name: "remove the partition", loses: true, gone: true, do: func(h *habits) error { return os.RemoveAll(h.log) }},
 }
@@ -307,7 +311,7 @@ func valuesOf(t *testing.T, l *Log) map[int64]string {
 // TestDeleteBehindLink: the space of a log whose directory is a link is free when the log is deleted, and nothing else goes.
 func TestDeleteBehindLink(t *testing.T) {
 	dir, disk := filepath.Join(t.TempDir(), "data"), t.TempDir()
-	m, l := openCompact(t, vfs.OS{}, dir, DefaultLogConfig(), CleanerConfig{})
+	m, l := openCompact(t, vfs.OS{}, dir, logconfig.Default(), CleanerConfig{})
 	appendKeyed(t, l, []byte("k"), []byte("v"))
 	if err := m.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -316,7 +320,7 @@ func TestDeleteBehindLink(t *testing.T) {
 	if err := errors.Join(os.Rename(l.path, home), os.Symlink(home, l.path), os.WriteFile(filepath.Join(disk, "other"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	m, l = openCompact(t, vfs.OS{}, dir, DefaultLogConfig(), CleanerConfig{})
+	m, l = openCompact(t, vfs.OS{}, dir, logconfig.Default(), CleanerConfig{})
 	if l.LogEndOffset() != 1 {
 		t.Fatalf("the log ends at %d", l.LogEndOffset())
 	}

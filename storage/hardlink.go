@@ -1,12 +1,17 @@
 package storage
 
+import (
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
 // A log file may have a second name in a directory that is not ours: that of the Apache Kafka from which it was imported, or
 // a backup of hard links. Its bytes must stay what they are there. Files are only ever removed, which takes one name away,
 // and appended to, cut or overwritten with other bytes after unshare.
 
 // shared says whether a segment's log file has more than one name.
 func (l *Log) shared(s *segment) (bool, error) {
-	in, err := l.fs.Stat(s.name(logSuffix))
+	in, err := l.fs.Stat(s.name(format.LogSuffix))
 	return in.Links > 1, err
 }
 
@@ -29,13 +34,13 @@ func (l *Log) renewFile(s *segment, size int64) error {
 	if err != nil {
 		return err
 	}
-	defer from.release()
-	tmp := s.name(logSuffix) + tmpSuffix
+	defer from.Release()
+	tmp := s.name(format.LogSuffix) + format.TmpSuffix
 	f, err := l.files.Create(tmp)
 	if err != nil {
 		return err
 	}
-	err = l.copyFile(f, from.file, size)
+	err = l.copyFile(f, from.File, size)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -46,7 +51,7 @@ func (l *Log) renewFile(s *segment, size int64) error {
 		_ = l.fs.Remove(tmp) // it may hold the last free bytes; otherwise the next start removes it
 		return err
 	}
-	if err := renameDurably(l.fs, tmp, s.name(logSuffix)); err != nil {
+	if err := vfs.RenameDurably(l.fs, tmp, s.name(format.LogSuffix)); err != nil {
 		return err
 	}
 	s.closeFile()

@@ -13,6 +13,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -27,7 +30,7 @@ type sharing struct {
 var sharedLog = TopicPartition{Topic: "orders", Partition: 0}
 
 func newSharing(t *testing.T) *sharing {
-	s := &sharing{t: t, dir: t.TempDir(), other: t.TempDir(), cfg: DefaultLogConfig(), want: map[string][]byte{}}
+	s := &sharing{t: t, dir: t.TempDir(), other: t.TempDir(), cfg: logconfig.Default(), want: map[string][]byte{}}
 	s.cfg.SegmentBytes = 16 << 10
 	m, l := s.open()
 	for range 60 {
@@ -108,8 +111,8 @@ func TestCopyOfASharedFileLeavesTheVolumeItsSpace(t *testing.T) {
 	rejected := func() {
 		t.Helper()
 		_, err := l.AppendAsLeader(testBatch(1, time.Now().UnixMilli(), 10), AppendOptions{Version: 9})
-		left, _ := filepath.Glob(filepath.Join(s.dir, sharedLog.String(), "*"+tmpSuffix))
-		if !lacksSpace(err) || l.Err() != nil || len(left) > 0 {
+		left, _ := filepath.Glob(filepath.Join(s.dir, sharedLog.String(), "*"+format.TmpSuffix))
+		if !space.Lacking(err) || l.Err() != nil || len(left) > 0 {
 			t.Fatalf("%v; the directory: %v; left behind: %v", err, l.Err(), left)
 		}
 	}
@@ -202,7 +205,7 @@ func TestRecoveryLeavesSharedFiles(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for _, file := range []string{cleanShutdownFile, recoveryPointFile} {
+			for _, file := range []string{format.CleanShutdownFile, format.RecoveryPointFile} {
 				if err := os.Remove(filepath.Join(s.dir, file)); err != nil {
 					t.Fatal(err)
 				}

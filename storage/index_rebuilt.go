@@ -6,6 +6,9 @@ import (
 	"io/fs"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 const (
@@ -21,15 +24,15 @@ func (s *segment) checkBlankIndexes(noOffsets, noTimes bool) error {
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	err = eachHeader(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
+	defer h.Release()
+	err = logfile.EachHeader(h.File, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
 		switch {
 		case noTimes && b.MaxTimestamp() >= 0:
-			return s.times.damaged("is empty")
+			return s.times.Damaged("is empty")
 		case pos <= defaultIndexInterval:
 			return nil
 		case noOffsets:
-			return s.offsets.damaged("is empty")
+			return s.offsets.Damaged("is empty")
 		}
 		return io.EOF
 	})
@@ -43,12 +46,12 @@ func (s *segment) checkBlankIndexes(noOffsets, noTimes bool) error {
 // on that timestamp, and an index that has lost its end looks like the index of an older segment. The check keeps no file open, because
 // retention makes it for every log.
 func (s *segment) checkGreatestTimestamp(ts int64) error {
-	from, err := s.offsets.last()
+	from, err := s.offsets.Last()
 	if err != nil {
 		s.age.unconfirmed.Store(true)
-		return onlyIOError(err)
+		return logfile.OnlyIOError(err)
 	}
-	f, err := s.fs.Open(s.name(logSuffix))
+	f, err := s.fs.Open(s.name(format.LogSuffix))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the segment was deleted a moment ago
 	} else if err != nil {
@@ -56,17 +59,17 @@ func (s *segment) checkGreatestTimestamp(ts int64) error {
 	}
 	defer f.Close()
 	latest := int64(-1)
-	err = eachHeader(f, max(from.value, 0), s.size.Load(), func(b protocol.Batch, _ int64) error {
+	err = logfile.EachHeader(f, max(from.Value, 0), s.size.Load(), func(b protocol.Batch, _ int64) error {
 		if latest = max(latest, b.MaxTimestamp()); latest > ts {
 			return io.EOF
 		}
 		return nil
 	})
 	if latest > ts {
-		return s.times.damaged("ends with timestamp %d, and a batch has %d", ts, latest)
+		return s.times.Damaged("ends with timestamp %d, and a batch has %d", ts, latest)
 	}
 	s.age.unconfirmed.Store(latest < ts)
-	return onlyIOError(err)
+	return logfile.OnlyIOError(err)
 }
 
 // rebuildIndexes makes the offset index and the time index anew from the log's batches, while appends go on. rebuilds is the value
@@ -84,10 +87,10 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	made, end := &segment{base: s.base, offsets: newOffsetIndex(nil, ""), times: newTimeIndex(nil, "")}, s.base
+	defer h.Release()
+	made, end := &segment{base: s.base, offsets: index.NewOffsets(nil, ""), times: index.NewTimes(nil, "")}, s.base
 	hasMarkers := false
-	_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
+	_, err = logfile.ScanBatches(h.File, 0, s.size.Load(), func(b protocol.Batch, pos int64) error {
 		made.noteAppended(b, pos, defaultIndexInterval)
 		end, hasMarkers = b.LastOffset()+1, hasMarkers || b.IsControl()
 		return nil
@@ -103,30 +106,15 @@ func (s *segment) rebuildIndexes(rebuilds int32, cause error) error {
 	if ts, offset, ok := made.maxTs.get(); ok {
 		s.maxTs.note(ts, offset)
 	}
-	s.offsets.replaceBelow(end-s.base, made.offsets)
-	s.times.replaceBelow(end-s.base, made.times)
-	if !hasMarkers && !s.txns.known() {
-		s.txns.replaceUnloaded(nil) // saves a replay
+	s.offsets.ReplaceBelow(end-s.base, made.offsets)
+	s.times.ReplaceBelow(end-s.base, made.times)
+	if !hasMarkers && !s.txns.Known() {
+		s.txns.ReplaceUnloaded(nil) // saves a replay
 	}
 	s.markRebuilt()
 	s.rebuilds.Add(1)
-	s.log.Warn().Err(cause).Str("segment", s.name(logSuffix)).Msg("rebuilt the indexes of a segment")
+	s.log.Warn().Err(cause).Str("segment", s.name(format.LogSuffix)).Msg("rebuilt the indexes of a segment")
 	return nil
-}
-
-// replaceBelow replaces the entries below a relative offset, and keeps those that were appended during the rebuild. Any of these that
-// were spilled meanwhile are lost, which only makes the index sparser.
-func (ix *index) replaceBelow(limit int64, rebuilt *index) {
-	entries := rebuilt.buf
-	ix.mu.Lock()
-	for i := (ix.ownFrom - ix.spilled) / ix.entrySize; i < len(ix.buf)/ix.entrySize; i++ {
-		if e := ix.entryAt(ix.buf, i); e.rel >= limit && e.follows(ix.lastOf(entries)) {
-			entries = ix.appendEntry(entries, e)
-		}
-	}
-	ix.set(0, entries, 0)
-	ix.mu.Unlock()
-	ix.closeFile()
 }
 
 // Recovery rebuilds the indexes only from the last producer snapshot on, and a torn index file looks like the index of a shorter segment. So
@@ -155,47 +143,15 @@ func (l *Log) writeRebuiltIndexes() error {
 // replaceIndexFiles replaces each index file atomically. The transaction index comes first, because a missing transaction index counts
 // as empty once there is an offset index. For the same reason, nothing is written before a lost transaction index has been rebuilt.
 func (s *segment) replaceIndexFiles() error {
-	if !s.txns.known() {
+	if !s.txns.Known() {
 		return nil
 	}
 	s.rebuilt.Store(false)
-	for _, replace := range []func() error{s.txns.replaceFile, s.offsets.replaceFile, s.times.replaceFile} {
+	for _, replace := range []func() error{s.txns.ReplaceFile, s.offsets.ReplaceFile, s.times.ReplaceFile} {
 		if err := replace(); err != nil {
 			s.markRebuilt()
 			return err
 		}
 	}
-	return nil
-}
-
-// replaceFile is write for entries that were rebuilt. The file changes atomically.
-func (ix *index) replaceFile() error {
-	st := ix.state()
-	if !st.loaded || st.spilled > 0 { // only the transaction index was rebuilt
-		return ix.write(true)
-	}
-	if err := writeFileAtomic(ix.env.fs, ix.path, st.buf); err != nil {
-		return err
-	}
-	ix.closeFile()
-	ix.noteWritten(st.version, len(st.buf))
-	return nil
-}
-
-// replaceFile is write for entries that were rebuilt. The file changes atomically.
-func (t *txnIndex) replaceFile() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.loaded || t.onDisk == len(t.entries) && !t.dirty {
-		return nil
-	}
-	var data []byte
-	for _, e := range t.entries {
-		data = appendAborted(data, e)
-	}
-	if err := writeFileAtomic(t.env.fs, t.path, data); err != nil {
-		return err
-	}
-	t.onDisk, t.dirty = len(t.entries), false
 	return nil
 }

@@ -3,56 +3,23 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"math"
-	"math/rand/v2"
 	"slices"
-	"sort"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-func TestSearchInFileFindsEveryKey(t *testing.T) {
-	for seed := range uint64(40) {
-		rng, disk := rand.New(rand.NewPCG(seed, 3)), vfs.NewMem()
-		env := &indexEnv{fs: disk, files: disk, keptEntries: 1 + int(seed/2%2), blockEntries: 1 + int(seed%3)}
-		ix := []*index{newOffsetIndex(env, "index"), newTimeIndex(env, "index")}[seed%2]
-		ix.replace(nil)
-		entries := []entry{noEntry}
-		for range 400 {
-			switch last := entries[len(entries)-1]; rng.IntN(40) {
-			case 0, 1, 2:
-				must(t, ix.write(false))
-			case 3:
-				entries = entries[:max(1, len(entries)-rng.IntN(30))]
-				must(t, ix.truncate(entries[len(entries)-1].rel+1))
-			default: // the steps are far from even
-				entries = append(entries, entry{last.rel + 1<<rng.IntN(20), last.value + 1<<rng.IntN(20)})
-				ix.append(entries[len(entries)-1])
-			}
-		}
-		count := len(entries) - 1
-		entries = append(entries, noEntry)
-		for _, by := range []column{byOffset, byValue} {
-			for _, e := range entries {
-				for _, key := range []int64{by.of(e) - 1, by.of(e), math.MaxInt64} {
-					n := sort.Search(count, func(i int) bool { return by.of(entries[i+1]) > key })
-					if got, err := ix.search(by, key); err != nil || got != (place{n, entries[n], entries[n+1]}) {
-						t.Fatalf("seed %d, key %d: %+v, %v, want %d entries up to %v", seed, key, got, err, n, entries[n])
-					}
-				}
-			}
-		}
-	}
-}
 
 // The damage comes while the broker runs, so no check at a start or at the first use can have seen it.
 func TestDamagedIndexGivesNoWrongRecord(t *testing.T) {
 	for _, how := range []string{"flip", "empty"} {
-		for _, suffix := range []string{offsetsSuffix, timesSuffix} {
+		for _, suffix := range []string{format.OffsetsSuffix, format.TimesSuffix} {
 			for i, which := range []string{"sealed", "active"} {
 				t.Run(fmt.Sprint(how, " ", which, suffix), func(t *testing.T) {
 					rebuilds := int32(0)
@@ -87,7 +54,7 @@ func TestDamagedIndexGivesNoWrongRecord(t *testing.T) {
 }
 
 func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.IndexIntervalBytes = 1
 	disk := vfs.NewMem()
 	m, l := openCompact(t, disk, "d", cfg, CleanerConfig{})
@@ -97,7 +64,7 @@ func TestIndexesOfTheActiveSegmentLeaveTheHeap(t *testing.T) {
 	}
 	_, recovered := openCompact(t, disk.KillClone(), "d", cfg, CleanerConfig{})
 	for _, s := range []*segment{l.active, recovered.active} {
-		if held, all := s.offsets.held()+s.times.held(), s.offsets.size()+s.times.size(); held > 20_000 || all < 390_000 {
+		if held, all := s.offsets.Held()+s.times.Held(), s.offsets.Size()+s.times.Size(); held > 20_000 || all < 390_000 {
 			t.Errorf("%d of %d bytes are in memory", held, all)
 		}
 	}
@@ -111,7 +78,7 @@ const magicAt = 16
 func stoppedWithSealedSegment(t *testing.T, late ...int64) (r *crashRig, sealed *segment, firstMs int64) {
 	t.Helper()
 	r = newCrashRig(1)
-	r.cfg, firstMs = DefaultLogConfig(), r.now.AddDate(0, 0, -1).UnixMilli()
+	r.cfg, firstMs = logconfig.Default(), r.now.AddDate(0, 0, -1).UnixMilli()
 	r.cfg.IndexIntervalBytes, r.cfg.SegmentMs, r.cfg.StrictSinceMs = 1, 999, 1
 	must(t, r.open(r.faulty))
 	for i := range int64(1001) {
@@ -127,9 +94,9 @@ func stoppedWithSealedSegment(t *testing.T, late ...int64) (r *crashRig, sealed 
 
 func TestShortenedTimeIndexHidesAndDeletesNoRecord(t *testing.T) {
 	r, sealed, firstMs := stoppedWithSealedSegment(t)
-	f, err := r.mem.Open(sealed.times.path)
+	f, err := r.mem.Open(sealed.times.Path)
 	must(t, err)
-	must(t, errors.Join(f.Truncate(100*timeEntrySize), f.Close(), r.open(r.faulty)))
+	must(t, errors.Join(f.Truncate(100*index.TimeEntrySize), f.Close(), r.open(r.faulty)))
 	retain(t, r.l, time.UnixMilli(firstMs+500+r.cfg.RetentionMs))
 	if found, _, err := r.l.OffsetForTimestamp(firstMs+500, 1001); err != nil || found.Offset != 500 || r.l.LogStartOffset() != 0 {
 		t.Errorf("the log starts at %d, and the lookup gives %+v, %v", r.l.LogStartOffset(), found, err)
@@ -138,9 +105,9 @@ func TestShortenedTimeIndexHidesAndDeletesNoRecord(t *testing.T) {
 
 func TestShortenedTimeIndexDeletesNoRecordBeforeALateEvent(t *testing.T) {
 	r, sealed, firstMs := stoppedWithSealedSegment(t, 999)
-	f, err := r.mem.Open(sealed.times.path)
+	f, err := r.mem.Open(sealed.times.Path)
 	must(t, err)
-	must(t, errors.Join(f.Truncate(100*timeEntrySize), f.Close(), r.open(r.faulty)))
+	must(t, errors.Join(f.Truncate(100*index.TimeEntrySize), f.Close(), r.open(r.faulty)))
 	for _, c := range []struct{ expired, start int64 }{{500, 0}, {1000, 1000}} {
 		if retain(t, r.l, time.UnixMilli(firstMs+c.expired+r.cfg.RetentionMs)); r.l.LogStartOffset() != c.start {
 			t.Errorf("with %d expired records, the log starts at %d", c.expired, r.l.LogStartOffset())
@@ -156,9 +123,9 @@ func TestChecksOfTheTimeIndexReadOnlyTheTail(t *testing.T) {
 		if offsetIndex {
 			retain(t, r.l, time.UnixMilli(firstMs+1000+r.cfg.RetentionMs))
 		} else {
-			must(t, errors.Join(r.mem.Remove(sealed.offsets.path), third(r.l.OffsetForTimestamp(firstMs+1000, 1001))))
+			must(t, errors.Join(r.mem.Remove(sealed.offsets.Path), third(r.l.OffsetForTimestamp(firstMs+1000, 1001))))
 		}
-		if n := disk.bytes.Load(); n > headerWindow {
+		if n := disk.bytes.Load(); n > logfile.HeaderWindow {
 			t.Errorf("offset index %t: %d bytes were read", offsetIndex, n)
 		}
 	}
@@ -174,12 +141,12 @@ func TestRemovedIndexesAreWrittenAgainWithoutReadCommitted(t *testing.T) {
 	if n := reads(); n > 0 {
 		t.Errorf("%d more reads of a segment without markers", n)
 	}
-	must(t, errors.Join(second(r.mem.Stat(sealed.offsets.path)), second(r.mem.Stat(sealed.times.path))))
+	must(t, errors.Join(second(r.mem.Stat(sealed.offsets.Path)), second(r.mem.Stat(sealed.times.Path))))
 }
 
 func TestDamagedSegmentIsScannedOnce(t *testing.T) {
 	r, sealed, _ := stoppedWithSealedSegment(t)
-	spoilByte(t, r.mem, sealed.name(logSuffix), sealed.size.Load()/2+magicAt)
+	spoilByte(t, r.mem, sealed.name(format.LogSuffix), sealed.size.Load()/2+magicAt)
 	disk := &meteredDisk{FS: r.mem}
 	must(t, r.open(disk))
 	for range 2 {
@@ -188,7 +155,7 @@ func TestDamagedSegmentIsScannedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := disk.bytes.Load(); n > 2*headerWindow {
+	if n := disk.bytes.Load(); n > 2*logfile.HeaderWindow {
 		t.Errorf("the second fetch reads %d bytes", n)
 	}
 }

@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -16,12 +20,12 @@ func TestCleanStartTrustsSegments(t *testing.T) {
 		lose          string // index of the last segment that somebody removed
 	}{
 		"small records": {900, 40, ""}, "large records": {9 << 20, 3, ""},
-		"no offset index": {900, 40, offsetsSuffix}, "no time index": {900, 40, timesSuffix},
+		"no offset index": {900, 40, format.OffsetsSuffix}, "no time index": {900, 40, format.TimesSuffix},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
 			disk := vfs.NewFaulty(mem, nil)
-			cfg := DefaultLogConfig()
+			cfg := logconfig.Default()
 			cfg.SegmentBytes, cfg.MaxMessageBytes = int64(10*c.size), 10<<20
 			if c.size > 1<<20 {
 				cfg.SegmentBytes = 10 << 20 // each in a segment of its own
@@ -37,13 +41,13 @@ func TestCleanStartTrustsSegments(t *testing.T) {
 			if err := m.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			spoilByte(t, mem, segs[0].name(logSuffix), 500)
+			spoilByte(t, mem, segs[0].name(format.LogSuffix), 500)
 			if c.lose != "" {
 				if err := mem.Remove(segs[len(segs)-1].name(c.lose)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if _, err := ReadForeign(mem, "d", false); err != nil {
+			if _, err := logdir.ReadForeign(mem, "d", false); err != nil {
 				t.Errorf("an import says %v", err)
 			}
 			reads := logReads(disk)
@@ -85,7 +89,7 @@ func spoilByte(t *testing.T, fs vfs.FS, name string, pos int64) {
 func logReads(disk *vfs.Faulty) (count func() int) {
 	n := 0
 	disk.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, logSuffix) {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, format.LogSuffix) {
 			n++
 		}
 		return nil
@@ -104,7 +108,7 @@ func TestSealedSegmentsWithEmptyIndexes(t *testing.T) {
 	}{"no timestamps": {-1, 9000}, "one large record": {1, 9 << 20}, "a small record and a large one": {1, 9<<20 + 1}} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewFaulty(vfs.NewMem(), nil)
-			cfg := DefaultLogConfig()
+			cfg := logconfig.Default()
 			cfg.SegmentBytes, cfg.MaxMessageBytes = 10<<20, 10<<20
 			m, l := openCompact(t, disk, "d", cfg, CleanerConfig{})
 			if c.size%2 == 1 {
@@ -138,7 +142,7 @@ func TestSealedSegmentsWithEmptyIndexes(t *testing.T) {
 // TestLostIndexEntries: an index that is empty and should not be is made anew.
 func TestLostIndexEntries(t *testing.T) {
 	mem := vfs.NewMem()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 9 << 20
 	m, l := openCompact(t, mem, "d", cfg, CleanerConfig{})
 	for i := range 10_000 {
@@ -151,7 +155,7 @@ func TestLostIndexEntries(t *testing.T) {
 	if err := m.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, suffix := range []string{offsetsSuffix, timesSuffix} {
+	for _, suffix := range []string{format.OffsetsSuffix, format.TimesSuffix} {
 		f, err := mem.Open(first.name(suffix))
 		if err == nil {
 			err = f.Truncate(0)
@@ -170,7 +174,7 @@ func TestLostIndexEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Release()
-	if n := (*l.segs.Load())[0].offsets.size(); n == 0 {
+	if n := (*l.segs.Load())[0].offsets.Size(); n == 0 {
 		t.Error("there is no offset index")
 	}
 }
@@ -230,7 +234,7 @@ func removeIndexes(t *testing.T, fs vfs.FS, dir string) (n int) {
 		t.Fatal(err)
 	}
 	for _, f := range files {
-		if _, suffix, _ := parseFileName(f.Name); suffix == offsetsSuffix || suffix == timesSuffix || suffix == txnSuffix {
+		if _, suffix, _ := format.ParseFileName(f.Name); suffix == format.OffsetsSuffix || suffix == format.TimesSuffix || suffix == format.TxnSuffix {
 			if err := fs.Remove(dir + "/" + f.Name); err != nil {
 				t.Fatal(err)
 			}
@@ -246,7 +250,7 @@ func removeIndexes(t *testing.T, fs vfs.FS, dir string) (n int) {
 // TestEvictionMeetsTruncation: the cache chose a sealed segment to be closed, and a truncation makes it the active one before that
 // is done.
 func TestEvictionMeetsTruncation(t *testing.T) {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes = 2000, 100
 	m, l := openCompact(t, vfs.NewMem(), "d", cfg, CleanerConfig{})
 	add := func(ts int64) {
@@ -275,7 +279,7 @@ func TestEvictionMeetsTruncation(t *testing.T) {
 	if at, ok, err := l.MaxTimestampOffset(); !ok || at.Timestamp != 130 || err != nil {
 		t.Errorf("the last record is %+v, %v, %v", at, ok, err)
 	}
-	if n := chosen.offsets.size(); n < 5*offsetEntrySize {
+	if n := chosen.offsets.Size(); n < 5*index.OffsetEntrySize {
 		t.Errorf("the offset index has %d bytes", n)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -36,7 +38,7 @@ func TestSlicesOutliveTheirLog(t *testing.T) {
 		for _, fs := range []vfs.FS{vfs.NewMem(), vfs.OS{}} {
 			t.Run(fmt.Sprintf("%s/%T", name, fs), func(t *testing.T) {
 				r := newRig(3)
-				r.cfg = DefaultLogConfig()
+				r.cfg = logconfig.Default()
 				r.cfg.SegmentBytes = 2000
 				if err := r.openDirs(fs, t.TempDir()); err != nil {
 					t.Fatal(err)
@@ -98,7 +100,7 @@ func TestConcurrentUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Start()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes, cfg.RetentionBytes, cfg.FileDeleteDelayMs, cfg.FlushMs = 20_000, 100_000, 1, 1
 	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, cfg)
 	if err != nil {
@@ -179,7 +181,7 @@ func TestConcurrentUse(t *testing.T) {
 func TestReplacedSegments(t *testing.T) {
 	build := func() (*vfs.Mem, *rig) {
 		r := newRig(5)
-		r.cfg = DefaultLogConfig()
+		r.cfg = logconfig.Default()
 		r.cfg.SegmentBytes = 1000
 		fs := vfs.NewMem()
 		if err := r.open(fs); err != nil {
@@ -211,13 +213,13 @@ func TestReplacedSegments(t *testing.T) {
 		}
 		merged = append(merged, b...)
 	}
-	put(t, fs, dir+fileName(0, logSuffix+cleanedSuffix), merged)
-	put(t, fs, dir+fileName(segs[1].base, logSuffix+deletedSuffix), nil)
+	put(t, fs, dir+format.FileName(0, format.LogSuffix+format.CleanedSuffix), merged)
+	put(t, fs, dir+format.FileName(segs[1].base, format.LogSuffix+format.DeletedSuffix), nil)
 	unfinished := fs.KillClone()
-	if err := fs.Rename(dir+fileName(0, logSuffix+cleanedSuffix), dir+fileName(0, logSuffix+swapSuffix)); err != nil {
+	if err := fs.Rename(dir+format.FileName(0, format.LogSuffix+format.CleanedSuffix), dir+format.FileName(0, format.LogSuffix+format.SwapSuffix)); err != nil {
 		t.Fatal(err)
 	}
-	put(t, fs, dir+fileName(0, offsetsSuffix+swapSuffix), []byte{1, 2, 3})
+	put(t, fs, dir+format.FileName(0, format.OffsetsSuffix+format.SwapSuffix), []byte{1, 2, 3})
 
 	if err := r.open(unfinished); err != nil {
 		t.Fatal(err)
@@ -237,7 +239,7 @@ func TestReplacedSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, in := range infos {
-		if bytes.Contains([]byte(in.Name), []byte(swapSuffix)) || bytes.Contains([]byte(in.Name), []byte(cleanedSuffix)) {
+		if bytes.Contains([]byte(in.Name), []byte(format.SwapSuffix)) || bytes.Contains([]byte(in.Name), []byte(format.CleanedSuffix)) {
 			t.Errorf("%s is left", in.Name)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -21,18 +23,18 @@ func (l *Log) finishInterrupted(files []vfs.Info) ([]vfs.Info, error) {
 	}
 	changed := false
 	for _, f := range files {
-		if f.Dir || !isLogFile(f.Name) {
+		if f.Dir || !format.IsLogFile(f.Name) {
 			continue
 		}
 		var err error
 		switch name := path.Join(l.path, f.Name); {
-		case strings.HasSuffix(f.Name, deletedSuffix), strings.HasSuffix(f.Name, cleanedSuffix), strings.HasSuffix(f.Name, tmpSuffix):
+		case strings.HasSuffix(f.Name, format.DeletedSuffix), strings.HasSuffix(f.Name, format.CleanedSuffix), strings.HasSuffix(f.Name, format.TmpSuffix):
 			err = l.fs.Remove(name)
-		case strings.HasSuffix(f.Name, nextSuffix):
+		case strings.HasSuffix(f.Name, format.NextSuffix):
 			err = l.adoptNext(name, f.Size)
-		case strings.HasSuffix(f.Name, logSuffix+swapSuffix):
+		case strings.HasSuffix(f.Name, format.LogSuffix+format.SwapSuffix):
 			err = l.finishSwap(f.Name, f.Size, files)
-		case strings.HasSuffix(f.Name, swapSuffix):
+		case strings.HasSuffix(f.Name, format.SwapSuffix):
 			err = l.fs.Remove(name) // indexes of a replacement are rebuilt
 		default:
 			continue
@@ -56,9 +58,9 @@ func (l *Log) finishInterrupted(files []vfs.Info) ([]vfs.Info, error) {
 func (l *Log) removeIncompleteSwaps(files []vfs.Info) (rest []vfs.Info, err error) {
 	incomplete := false
 	for _, f := range files { // sorted by name, and so by base offset
-		_, suffix, ok := parseFileName(f.Name)
-		incomplete = incomplete || ok && suffix == logSuffix+cleanedSuffix
-		if !incomplete || !ok || suffix != logSuffix+swapSuffix {
+		_, suffix, ok := format.ParseFileName(f.Name)
+		incomplete = incomplete || ok && suffix == format.LogSuffix+format.CleanedSuffix
+		if !incomplete || !ok || suffix != format.LogSuffix+format.SwapSuffix {
 			rest = append(rest, f)
 		} else if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil {
 			return nil, err
@@ -78,15 +80,15 @@ func (l *Log) adoptNext(name string, size int64) error {
 	}
 	defer f.Close()
 	base := int64(-1)
-	r := newHeaderReader(f, size)
-	defer r.free()
-	if b, _, err := r.header(0); err == nil && b.BaseOffset() >= 0 {
+	r := logfile.NewHeaderReader(f, size)
+	defer r.Free()
+	if b, _, err := r.Header(0); err == nil && b.BaseOffset() >= 0 {
 		base = b.BaseOffset()
 	}
 	if base < 0 {
 		return l.fs.Remove(name)
 	}
-	to := path.Join(l.path, fileName(base, logSuffix))
+	to := path.Join(l.path, format.FileName(base, format.LogSuffix))
 	if in, err := l.fs.Stat(to); err == nil && in.Size > 0 {
 		return l.fs.Remove(name)
 	}
@@ -95,7 +97,7 @@ func (l *Log) adoptNext(name string, size int64) error {
 
 // finishSwap puts a complete replacement in the place of the segments whose offsets it covers.
 func (l *Log) finishSwap(swap string, size int64, files []vfs.Info) error {
-	base, _, ok := parseFileName(swap)
+	base, _, ok := format.ParseFileName(swap)
 	if !ok {
 		return l.fs.Remove(path.Join(l.path, swap))
 	}
@@ -104,11 +106,11 @@ func (l *Log) finishSwap(swap string, size int64, files []vfs.Info) error {
 		return err
 	}
 	for _, f := range files {
-		off, suffix, ok := parseFileName(f.Name)
-		if !ok || strings.HasSuffix(suffix, swapSuffix) || off < base || (off >= end && off != base) {
+		off, suffix, ok := format.ParseFileName(f.Name)
+		if !ok || strings.HasSuffix(suffix, format.SwapSuffix) || off < base || (off >= end && off != base) {
 			continue
 		}
-		if slices.Contains([]string{logSuffix, offsetsSuffix, timesSuffix, txnSuffix}, suffix) && !(off == base && suffix == logSuffix) {
+		if slices.Contains([]string{format.LogSuffix, format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix}, suffix) && !(off == base && suffix == format.LogSuffix) {
 			if err := l.fs.Remove(path.Join(l.path, f.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -118,7 +120,7 @@ func (l *Log) finishSwap(swap string, size int64, files []vfs.Info) error {
 	if err := l.fs.SyncDir(l.path); err != nil {
 		return err
 	}
-	return l.fs.Rename(path.Join(l.path, swap), path.Join(l.path, fileName(base, logSuffix)))
+	return l.fs.Rename(path.Join(l.path, swap), path.Join(l.path, format.FileName(base, format.LogSuffix)))
 }
 
 // endOfFile is the offset after the last whole batch of a log file.
@@ -129,7 +131,7 @@ func (l *Log) endOfFile(name string, size int64) (int64, error) {
 	}
 	defer f.Close()
 	end := int64(-1)
-	err = eachHeader(f, 0, size, func(b protocol.Batch, _ int64) error {
+	err = logfile.EachHeader(f, 0, size, func(b protocol.Batch, _ int64) error {
 		end = b.LastOffset() + 1
 		return nil
 	})

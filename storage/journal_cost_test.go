@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -129,7 +131,7 @@ func TestTailsBeyondAFullRoundMakeTheNextRound(t *testing.T) {
 func TestReleaseTakesOneFsyncForEachLog(t *testing.T) {
 	r := newJournalRig(t, 3, 1<<20)
 	r.appendAndSync(0, 1, 2)
-	got := r.countSyncs(r.m.dirs[0].journal.erase)
+	got := r.countSyncs(r.m.dirs[0].journal.Erase)
 	if delete(got, "gregor.journal.a"); fmt.Sprint(got) != "map[00000000000000000000.log:3]" {
 		t.Errorf("a release: %v", got)
 	}
@@ -146,7 +148,7 @@ func TestBusyJournalIsNotErasedInAddition(t *testing.T) {
 	for range 6 {
 		r.appendAndSync(0)
 	}
-	if got := r.countSyncs(r.m.dirs[0].journal.erase); len(got) > 0 {
+	if got := r.countSyncs(r.m.dirs[0].journal.Erase); len(got) > 0 {
 		t.Errorf("after the rounds have overwritten both files: %v", got)
 	}
 	if all := string(journalBytes(r.mem)); strings.Count(all, "value ") > 2 {
@@ -168,7 +170,7 @@ func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
 	m, err := Open(opts)
 	must(t, err)
 	r := &journalRig{t: t, m: m, logs: make([]*Log, 1), written: make([][]string, 1), durable: make([]int, 1)}
-	r.logs[0], err = m.CreateLogIn(dir, journalPartition(0), TopicID{7}, DefaultLogConfig())
+	r.logs[0], err = m.CreateLogIn(dir, journalPartition(0), TopicID{7}, logconfig.Default())
 	must(t, err)
 	for range rounds {
 		r.append(0, 100<<10)
@@ -177,11 +179,11 @@ func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
 	r.logs[0].shut()
 	m.unlock()
 	r.written = nil
-	must(t, writeFileAtomic(opts.FS, dir+"/t-0/"+fileName(0, logSuffix), nil))
+	must(t, vfs.WriteFileAtomic(opts.FS, dir+"/t-0/"+format.FileName(0, format.LogSuffix), nil))
 
 	before, most, writes := liveHeap(), uint64(0), 0
 	opts.FS = vfs.NewFaulty(opts.FS, func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix) {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, format.LogSuffix) {
 			if writes++; writes%100 == 0 {
 				most = max(most, liveHeap())
 			}
@@ -217,7 +219,7 @@ func TestReplayRollsASegmentThatHasNoRoom(t *testing.T) {
 		r.append(0, 1000)
 		must(t, r.trySync(0))
 	}
-	disk, cfg := r.withoutRecords(), DefaultLogConfig()
+	disk, cfg := r.withoutRecords(), logconfig.Default()
 	cfg.SegmentBytes = 5000
 	m, err := Open(Options{FS: disk, Dirs: []string{"data"}, NodeID: 1, Defaults: cfg})
 	must(t, err)
@@ -234,7 +236,7 @@ func TestReplayKeepsFewLogsOpen(t *testing.T) {
 	r.appendAndSync(0, 1, 2, 3, 4)
 	disk := r.mem.KillClone()
 	for i := range r.logs {
-		must(t, writeFileAtomic(disk, fmt.Sprintf("data/t-%d/%s", i, fileName(0, logSuffix)), nil))
+		must(t, vfs.WriteFileAtomic(disk, fmt.Sprintf("data/t-%d/%s", i, format.FileName(0, format.LogSuffix)), nil))
 	}
 	counted := &openSegmentCounter{FS: disk}
 	m, err := openJournaled(counted, 1<<20)
@@ -258,7 +260,7 @@ type countedSegment struct {
 
 func (c *openSegmentCounter) Open(name string) (vfs.File, error) {
 	f, err := c.FS.Open(name)
-	if err != nil || !strings.HasSuffix(name, logSuffix) {
+	if err != nil || !strings.HasSuffix(name, format.LogSuffix) {
 		return f, err
 	}
 	c.open.Add(1)
@@ -292,7 +294,7 @@ func TestShutdownRemovesAJournalThatItCannotEraseInTime(t *testing.T) {
 		})
 		began := time.Now()
 		must(t, r.m.Close(t.Context()))
-		_, err := r.mem.Stat("data/" + cleanShutdownFile)
+		_, err := r.mem.Stat("data/" + format.CleanShutdownFile)
 		if took := time.Since(began); took > 3*time.Second || len(journalBytes(r.mem)) > 0 || err != nil {
 			t.Errorf("the shutdown took %v, and has left %d bytes of the journal; the marker: %v", took, len(journalBytes(r.mem)), err)
 		}

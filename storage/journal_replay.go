@@ -3,30 +3,32 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/space"
 )
 
 // replayJournal finishes the load of the logs for which the journal has more records, and takes the journal out of use.
-func (d *logDir) replayJournal(s *journalSummary, loaded []*Log) error {
-	short := map[noteKey][]*Log{} // an operator may have copied a log to another name
+func (d *logDir) replayJournal(s *journal.Summary, loaded []*Log) error {
+	short := map[format.LogID][]*Log{} // an operator may have copied a log to another name
 	for _, l := range loaded {
 		if l.awaitsReplay != nil {
 			short[l.noteKey()] = append(short[l.noteKey()], l)
 		}
 	}
 	if len(short) > 0 {
-		if err := appendJournaled(s, short); lacksSpace(err) {
+		if err := appendJournaled(s, short); space.Lacking(err) {
 			return fmt.Errorf("%s has no space for the acknowledged records that only its journal has; free up to %d MiB there, or enlarge the "+
-				"volume, but do not delete the journal: %w", d.path, s.bytes>>20+1, noSpaceCause(err))
+				"volume, but do not delete the journal: %w", d.path, s.Bytes>>20+1, space.Cause(err))
 		} else if err != nil {
 			return err
 		}
 	}
 	// After a crash of the process alone nothing was appended, but the records may still be only in the page cache.
-	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return s.endOf(l.noteKey()) == 0 || l.active == nil })
+	logs := slices.DeleteFunc(slices.Clone(loaded), func(l *Log) bool { return s.EndOf(l.noteKey()) == 0 || l.active == nil })
 	err := parallel(flushesAtOnce, logs, func(l *Log) error {
 		if err := l.endReplay(); err != nil {
 			return fmt.Errorf("load %s: %w", l.tp, err)
@@ -36,15 +38,15 @@ func (d *logDir) replayJournal(s *journalSummary, loaded []*Log) error {
 	if err != nil {
 		return err
 	}
-	return d.journal.takeOver(s)
+	return d.journal.TakeOver(s)
 }
 
 // appendJournaled reads the journal again, and appends each batch that continues its log. So the journal need not know of rolls, compaction and
 // retention.
-func appendJournaled(s *journalSummary, logs map[noteKey][]*Log) error {
+func appendJournaled(s *journal.Summary, logs map[format.LogID][]*Log) error {
 	open := map[*Log]bool{}
-	return s.read(func(e journalEntry, truncatedTo int64) error {
-		for _, l := range logs[e.key] {
+	return s.Read(func(e journal.Entry, truncatedTo int64) error {
+		for _, l := range logs[e.Key] {
 			if !open[l] && len(open) >= l.thresholds.replayedAtOnce {
 				if err := closeReplayed(open); err != nil {
 					return err
@@ -78,8 +80,8 @@ func (l *Log) closeReplayedFiles() error {
 	return l.closeLoadedFiles()
 }
 
-func (l *Log) replayEntry(e journalEntry, truncatedTo int64) error {
-	for after, b := range e.batches() {
+func (l *Log) replayEntry(e journal.Entry, truncatedTo int64) error {
+	for after, b := range e.Batches() {
 		// An older epoch shows a batch whose truncation was in a damaged part of the journal.
 		if after != l.LogEndOffset() || b.LastOffset() >= truncatedTo || b.LeaderEpoch() >= 0 && b.LeaderEpoch() < l.EpochAt(after-1) {
 			continue
@@ -141,35 +143,6 @@ func (l *Log) endReplay() error {
 	return l.finishLoad(*st)
 }
 
-// takeOver prepares the files that the start has found for new rounds. The periodic task erases their records.
-func (j *journal) takeOver(s *journalSummary) error {
-	erased := j.cleanShutdown && len(s.found) == 0 && !keepsPreviousReleaseOut(j.opts.dir.fs, j.opts.dir.path)
-	for i := range j.files {
-		if err := j.files[i].find(j.opts.dir.fs, erased); err != nil {
-			return err
-		}
-	}
-	// The older file goes first, because the newer one may have a truncation of its records.
-	for _, found := range s.found {
-		f := &journalFile{name: found.name}
-		if i := slices.Index(JournalFiles[:], path.Base(found.name)); i >= 0 {
-			f = &j.files[i]
-		}
-		if err := f.invalidateFound(j.opts.dir.fs); err != nil {
-			return fmt.Errorf("take the journal out of use: %w", err)
-		}
-	}
-	for i := range j.files {
-		if f := &j.files[i]; f.size > 0 && !f.reusable {
-			if err := f.remove(j.opts.dir.fs); err != nil {
-				return fmt.Errorf("remove the journal: %w", err)
-			}
-		}
-	}
-	j.marked.Store(false)
-	return nil
-}
-
 // ReplayJournals moves the records of the journals into their logs, and removes the journals. It leaves the directories as a start does
 // that is killed after it has loaded the logs. Close would write a marker of a clean shutdown and new high watermarks, although the crash
 // may have taken the records that this broker had copied as a follower: the next start must still see the crash, and what it has cost.
@@ -182,7 +155,7 @@ func ReplayJournals(opts Options) error {
 	err = m.CheckpointLogStarts() // after a reboot, Apache Kafka and its tools read the purges only there
 	for _, d := range m.dirs {
 		if d.err() == nil {
-			err = errors.Join(err, d.journal.remove())
+			err = errors.Join(err, d.journal.Remove())
 		}
 		err = errors.Join(err, d.err())
 	}
@@ -190,4 +163,13 @@ func ReplayJournals(opts Options) error {
 		l.shut()
 	}
 	return err
+}
+
+// keepPreviousReleaseOutOfAll is for a node with several log directories, which that release starts if it can read any of them.
+func (m *Manager) keepPreviousReleaseOutOfAll() {
+	for _, d := range m.dirs {
+		if len(m.dirs) > 1 && d.err() == nil {
+			_ = journal.KeepPreviousReleaseOut(m.files, d.path) // the directory's first round tries again
+		}
+	}
 }

@@ -1,8 +1,15 @@
 package storage
 
+import (
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logdir"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/vfs"
+)
+
 // This file is what the journal gets from a log: its tail for a round, and the sync of its segments for a release.
 
-// tailSource implements journalTail. The syncer uses one for all logs, so that a round allocates nothing.
+// tailSource implements journal.Tail. The syncer uses one for all logs, so that a round allocates nothing.
 type tailSource struct {
 	log    *Log
 	tail   unsyncedTail
@@ -11,9 +18,9 @@ type tailSource struct {
 }
 
 // addTo returns the tail of a log, and whether the journal's running round has taken it.
-func (s *tailSource) addTo(j *journal, l *Log) (unsyncedTail, bool) {
+func (s *tailSource) addTo(j *journal.Journal, l *Log) (unsyncedTail, bool) {
 	s.log = l
-	taken := j.addTail(l.noteKey(), journaledSegments{l}, s)
+	taken := j.AddTail(l.noteKey(), journaledSegments{l}, s)
 	tail := s.tail
 	s.kept.free()
 	clear(s.ranges)
@@ -21,10 +28,10 @@ func (s *tailSource) addTo(j *journal, l *Log) (unsyncedTail, bool) {
 	return tail, taken
 }
 
-func (s *tailSource) Take() (extent tailExtent, ok bool) {
+func (s *tailSource) Take() (extent journal.Extent, ok bool) {
 	l := s.log
 	s.tail, s.kept = l.takeTail()
-	extent = tailExtent{From: s.tail.from.end, To: s.tail.to.end, AfterRoll: s.tail.needsFlush()}
+	extent = journal.Extent{From: s.tail.from.end, To: s.tail.to.end, AfterRoll: s.tail.needsFlush()}
 	if ok = s.tail.canBeJournaled() && !l.linked && !l.removed.Load(); ok {
 		s.ranges, extent.Bytes, ok = l.appendRanges(s.ranges, s.tail)
 	}
@@ -38,7 +45,7 @@ func (s *tailSource) CopyTo(buffer []byte) error {
 	}
 	for _, r := range s.ranges {
 		part := buffer[:r.to-r.from]
-		if err := r.seg.use(func(h *handle) error { return readFull(h.file, part, r.from) }); err != nil {
+		if err := r.seg.use(func(h *logfile.Handle) error { return vfs.ReadFull(h.File, part, r.from) }); err != nil {
 			return err
 		}
 		buffer = buffer[len(part):]
@@ -46,7 +53,7 @@ func (s *tailSource) CopyTo(buffer []byte) error {
 	return nil
 }
 
-// journaledSegments implements journalLog.
+// journaledSegments implements journal.Log.
 type journaledSegments struct{ log *Log }
 
 func (s journaledSegments) DurableInSegments() int64 {
@@ -57,7 +64,7 @@ func (s journaledSegments) SyncSegments(hurry func() bool) error {
 	l := s.log
 	err := l.writeBack(l.unsyncedTail().to.seg, hurry)
 	if l.stopped.Load() {
-		return errClosed
+		return logdir.ErrClosed
 	}
 	if err == nil {
 		err = l.syncInSegment(l.unsyncedTail())

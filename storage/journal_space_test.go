@@ -3,28 +3,13 @@ package storage
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-func TestJournalTakesATenthOfItsVolumeAnd512MiBAtMost(t *testing.T) {
-	for _, total := range []int64{1 << 20, 64 << 20, 1 << 30, 5 << 30, 6 << 30, 1 << 40} {
-		disk, reserve := vfs.NewMem(), new(atomic.Pointer[SpaceLimits])
-		disk.SetCapacity(total)
-		reserve.Store(&SpaceLimits{})
-		volume := newDirSpace(".", spaceOptions{fs: disk, limits: reserve, running: new(atomic.Bool), now: time.Now})
-		volume.check()
-		j := newJournal(journalOptions{space: volume, fileBytes: defaultJournalFileBytes})
-		limits, want := j.limitsOf(j.current), min(total/20, 256<<20)
-		if limits.tails > 0 && limits.truncations != want || (limits.tails < want*9/10) != (total < 5<<20) {
-			t.Errorf("on a volume of %d MiB, a file has the limits %+v", total>>20, limits)
-		}
-	}
-}
 
 func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
 	const total, reserve = 16 << 20, 2 << 20
@@ -40,7 +25,7 @@ func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
 	}
 
 	// Another program leaves a little more than the reserve.
-	must(t, writeFileAtomic(r.mem, "other", make([]byte, r.m.Space("data").FreeBytes-reserve*5/4)))
+	must(t, vfs.WriteFileAtomic(r.mem, "other", make([]byte, r.m.Space("data").FreeBytes-reserve*5/4)))
 	r.m.Tick(time.Now())
 	r.m.Tick(time.Now())
 	if size := len(journalBytes(r.mem)); size > 0 {
@@ -61,7 +46,7 @@ func TestReplayWithoutSpaceSaysWhatToDo(t *testing.T) {
 	r.appendAndSync(0)
 	disk := r.withoutRecords()
 	_, err := openJournaled(vfs.NewFaulty(disk, func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix) {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, format.LogSuffix) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil

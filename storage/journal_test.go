@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -60,7 +63,7 @@ func newJournalRig(t *testing.T, logs int, fileBytes int64, moreDirs ...string) 
 }
 
 func (r *journalRig) create(i int) {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 256 << 10
 	var err error
 	r.logs[i], err = r.m.CreateLogIn("data", journalPartition(i), TopicID{7}, cfg)
@@ -196,12 +199,12 @@ func (r *journalRig) failJournal(kind vfs.OpKind, fault vfs.Fault) {
 }
 
 func journalFilesIn(dir string) [2]string {
-	return [2]string{dir + "/" + JournalFiles[0], dir + "/" + JournalFiles[1]}
+	return [2]string{dir + "/" + journal.Files[0], dir + "/" + journal.Files[1]}
 }
 
 func journalBytes(disk vfs.FS) (all []byte) {
 	for _, name := range journalFilesIn("data") {
-		data, _ := readFile(disk, name, 256<<20) // a missing file has no bytes
+		data, _ := format.ReadFile(disk, name, 256<<20) // a missing file has no bytes
 		all = append(all, data...)
 	}
 	return all
@@ -210,7 +213,7 @@ func journalBytes(disk vfs.FS) (all []byte) {
 // awaitSyncs returns when no round and no release is running.
 func (m *Manager) awaitSyncs() {
 	for _, d := range m.dirs {
-		d.journal.awaitIdle()
+		d.journal.AwaitIdle()
 	}
 }
 
@@ -238,7 +241,7 @@ func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
 			case kind == 2:
 				r.recreate(i)
 			case kind == 3:
-				r.m.dirs[0].journal.erase()
+				r.m.dirs[0].journal.Erase()
 			case kind == 4:
 				r.append(i, longestJournaledTail)
 			case kind == 5:
@@ -251,7 +254,7 @@ func TestPowerCutAtEveryWriteAndSyncOfTheJournal(t *testing.T) {
 				r.appendAndSync(rng.Perm(3)[i:]...)
 			}
 		}
-		if r.m.dirs[0].journal.switches() < 2 {
+		if r.m.dirs[0].journal.Switches() < 2 {
 			t.Errorf("seed %d has used no file of the journal twice", seed)
 		}
 	}
@@ -297,12 +300,12 @@ func TestCleanShutdownLeavesOnlyZerosForTheNextStart(t *testing.T) {
 	r.appendAndSync(0, 1)
 	size := len(journalBytes(r.mem))
 	must(t, r.m.Close(t.Context()))
-	checkpoint, err := readFile(r.mem, "data/"+recoveryPointFile, smallFileLimit)
+	checkpoint, err := format.ReadFile(r.mem, "data/"+format.RecoveryPointFile, format.SmallFileLimit)
 	must(t, err)
 	if left := journalBytes(r.mem.CrashClone(1)); !bytes.Equal(left, make([]byte, size)) || bytes.Contains(checkpoint, []byte("gregor:journal")) {
 		t.Errorf("the journal has %d of %d bytes, or not only zeros, or its mark is in %q", len(left), size, checkpoint)
 	}
-	if has, err := HasJournal(r.mem.CrashClone(1), "data"); has || err != nil {
+	if has, err := journal.NeedsReplay(r.mem.CrashClone(1), "data"); has || err != nil {
 		t.Errorf("HasJournal: %t, %v", has, err)
 	}
 
@@ -344,13 +347,13 @@ func TestStartAfterAKillWritesNoOldTailAgain(t *testing.T) {
 		cfg.WriteCaching = c.caching
 		r.logs[0].SetConfig(cfg)
 		r.append(0, 0)
-		must(t, r.m.checkpoint(r.logs[0].dir, recoveryPointFile))
+		must(t, r.m.checkpoint(r.logs[0].dir, format.RecoveryPointFile))
 		for n := range c.periods {
 			r.m.Tick(time.Now().Add(time.Duration(n+1) * 2 * time.Minute))
 		}
 		rewrites := false
 		_, err := openJournaled(vfs.NewFaulty(r.mem.KillClone(), func(op vfs.Op) *vfs.Fault {
-			rewrites = rewrites || op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix)
+			rewrites = rewrites || op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, format.LogSuffix)
 			return nil
 		}), 1<<20)
 		if must(t, err); rewrites != c.rewrites {
@@ -370,7 +373,7 @@ func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 	requireJournalOutOfUse(t, r.mem)
 	r.checkPowerCuts()
 	for period := range 2 {
-		r.m.Tick(time.Now().Add(time.Duration(period+1) * (journalEraseInterval + time.Second)))
+		r.m.Tick(time.Now().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
 	}
 	if bytes.Contains(journalBytes(r.mem), []byte("value ")) {
 		t.Error("the journal keeps records of the earlier process")
@@ -387,12 +390,12 @@ func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
 			t.Fatal("the journal has no record")
 		}
 		for period := range 3 {
-			r.m.Tick(time.Now().Add(time.Duration(period+1) * (journalEraseInterval + time.Second)))
+			r.m.Tick(time.Now().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
 		}
 		if left := bytes.Trim(journalBytes(r.mem.CrashClone(1)), "\x00"); len(left) > 0 {
 			t.Errorf("after %d rounds, the journal keeps %.40q", rounds+1, left)
 		}
-		if got := r.countSyncs(r.m.dirs[0].journal.erase); len(got) > 0 {
+		if got := r.countSyncs(r.m.dirs[0].journal.Erase); len(got) > 0 {
 			t.Errorf("an idle journal syncs %v", got)
 		}
 		r.checkPowerCuts()
@@ -402,7 +405,7 @@ func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
 // withoutRecords returns the disk after a power cut that has taken all records from the first segment of log 0.
 func (r *journalRig) withoutRecords() *vfs.Mem {
 	disk := r.mem.KillClone()
-	must(r.t, writeFileAtomic(disk, "data/t-0/"+fileName(0, logSuffix), nil))
+	must(r.t, vfs.WriteFileAtomic(disk, "data/t-0/"+format.FileName(0, format.LogSuffix), nil))
 	return disk
 }
 
@@ -419,7 +422,7 @@ func recoveredValues(t *testing.T, disk *vfs.Mem) []string {
 
 func requireJournalOutOfUse(t *testing.T, disk *vfs.Mem) {
 	t.Helper()
-	if names, err := JournalFilesInUse(disk.CrashClone(1), "data"); len(names) > 0 || err != nil {
+	if names, err := journal.FilesInUse(disk.CrashClone(1), "data"); len(names) > 0 || err != nil {
 		t.Errorf("the start has left %v in use: %v", names, err)
 	}
 }
@@ -432,12 +435,12 @@ func TestJournalIsNotReplayedAfterAnotherProgramHasRun(t *testing.T) {
 		records int
 	}{
 		"no other program":           {func(*vfs.Mem) error { return nil }, 1},
-		"the checkpoint was removed": {func(disk *vfs.Mem) error { return disk.Remove("data/" + recoveryPointFile) }, 1},
+		"the checkpoint was removed": {func(disk *vfs.Mem) error { return disk.Remove("data/" + format.RecoveryPointFile) }, 1},
 		"another program has written the checkpoint": {func(disk *vfs.Mem) error {
-			return writeFileAtomic(disk, "data/"+recoveryPointFile, []byte("0\n1\nt 0 0\n"))
+			return vfs.WriteFileAtomic(disk, "data/"+format.RecoveryPointFile, []byte("0\n1\nt 0 0\n"))
 		}, 0},
 		"another program was shut down": {func(disk *vfs.Mem) error {
-			return writeFileAtomic(disk, "data/"+cleanShutdownFile, formatCleanShutdown(cleanShutdown{BrokerEpoch: 1}))
+			return vfs.WriteFileAtomic(disk, "data/"+format.CleanShutdownFile, format.EncodeCleanShutdown(format.CleanShutdown{BrokerEpoch: 1}))
 		}, 0},
 	} {
 		disk := r.withoutRecords()
@@ -457,7 +460,7 @@ func TestDamagedJournalLeavesAPrefixOfEachLog(t *testing.T) {
 		disk := r.withoutRecords()
 		f, err := disk.Open(journalFilesIn("data")[0])
 		must(t, err)
-		must(t, errors.Join(writeFull(f, []byte("rot"), int64(page)*vfs.Page+20), f.Close()))
+		must(t, errors.Join(vfs.WriteFull(f, []byte("rot"), int64(page)*vfs.Page+20), f.Close()))
 		var logged strings.Builder
 		must(t, ReplayJournals(Options{FS: disk.KillClone(), Dirs: []string{"data"}, NodeID: 1, Log: zerolog.New(&logged)}))
 		if damaged := strings.Contains(logged.String(), "the journal is damaged"); damaged != (page < 4) { // the last round may have been torn
@@ -487,7 +490,7 @@ func TestJournalStaysUntilItsLogsAreFlushed(t *testing.T) { synctest.Test(t, tes
 func testJournalStays(t *testing.T) {
 	r := newJournalRig(t, 1, 2*vfs.Page)
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, epochFile) {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, format.EpochFile) {
 			return &vfs.Fault{Err: syscall.EMFILE}
 		}
 		return nil
@@ -496,20 +499,20 @@ func testJournalStays(t *testing.T) {
 	r.roll(0) // so that the release needs a flush
 	r.appendAndSync(0)
 	r.checkPowerCuts()
-	if inUse, err := JournalFilesInUse(r.mem, "data"); r.m.dirs[0].journal.switches() != 1 || len(inUse) != 2 || err != nil {
-		t.Errorf("after %d switches, %v are in use: %v", r.m.dirs[0].journal.switches(), inUse, err)
+	if inUse, err := journal.FilesInUse(r.mem, "data"); r.m.dirs[0].journal.Switches() != 1 || len(inUse) != 2 || err != nil {
+		t.Errorf("after %d switches, %v are in use: %v", r.m.dirs[0].journal.Switches(), inUse, err)
 	}
 	r.faulty.SetRule(nil)
-	r.m.dirs[0].journal.erase()
+	r.m.dirs[0].journal.Erase()
 	r.appendAndSync(0)
-	if n := r.m.dirs[0].journal.switches(); n != 2 {
+	if n := r.m.dirs[0].journal.Switches(); n != 2 {
 		t.Errorf("with descriptors, the journal has switched %d times", n)
 	}
 	r.checkPowerCuts()
 }
 
 func TestFailedFsyncIsNeverFollowedByASuccess(t *testing.T) {
-	for name, padding := range map[string]int{"gregor.journal": 0, logSuffix: longestJournaledTail} {
+	for name, padding := range map[string]int{"gregor.journal": 0, format.LogSuffix: longestJournaledTail} {
 		r := newJournalRig(t, 2, 1<<20)
 		r.appendAndSync(0, 1)
 		failed := false
@@ -567,51 +570,4 @@ func TestPurgeSurvivesAPowerCutAfterSyncStart(t *testing.T) {
 			}
 		}
 	}
-}
-
-func parseJournal(t *testing.T, file []byte) (rounds [][]byte, damaged bool) {
-	header, state := parseJournalHeader(file)
-	if state != headerIntact {
-		return nil, state != headerUnused
-	}
-	damaged, err := readRounds(bytes.NewReader(file), int64(len(file)), header.salt, func(round []byte) error {
-		rounds = append(rounds, slices.Clone(round))
-		return nil
-	})
-	must(t, err)
-	return rounds, damaged
-}
-
-func FuzzJournal(f *testing.F) {
-	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseOffset: 3}, three())
-	entry := append(appendEntryHeader(nil, noteKey{topic: TopicID{7}, partition: 1}, 2, int64(len(batch))), batch...)
-	f.Add(slices.Concat(entry, appendEntryHeader(nil, noteKey{topic: TopicID{7}, partition: 1}, 4, 0), entry))
-	f.Fuzz(func(t *testing.T, entries []byte) {
-		header := journalHeader{generation: 1, salt: 2}
-		parseJournal(t, entries)
-		parseJournal(t, append(header.appendPage(nil), entries...))
-
-		round := append(make([]byte, journalRoundHeader), entries...)
-		sealRound(round, header.salt)
-		rounds, damaged := parseJournal(t, padToPage(append(header.appendPage(nil), round...)))
-		if damaged || len(rounds) != 1 || !bytes.Equal(rounds[0], entries) {
-			t.Fatalf("a sealed round became %q, and damaged is %t", rounds, damaged)
-		}
-		all, summary := slices.Collect(journalEntries(entries)), journalSummary{logs: map[noteKey]*summarizedLog{}}
-		for n, e := range all {
-			summary.note(n, e)
-		}
-		ends := map[noteKey]int64{}
-		for n, e := range all {
-			for after, b := range e.batches() {
-				if b.LastOffset() >= summary.logs[e.key].truncationAfter(n) || after < 0 {
-					continue
-				}
-				if !b.ValidCRC() || b.BaseOffset() < after || after < ends[e.key] {
-					t.Fatalf("entry %d has a batch at %d that follows %d, after a batch that ends at %d", n, b.BaseOffset(), after, ends[e.key])
-				}
-				ends[e.key] = b.LastOffset() + 1
-			}
-		}
-	})
 }

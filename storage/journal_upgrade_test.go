@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -15,11 +18,11 @@ func TestJournalOfRelease090IsReplayedAndRemoved(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
 	r.appendAndSync(0)
 	disk := r.withoutRecords()
-	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), renameDurably(disk, journalFilesIn("data")[0], "data/gregor.journal.1")))
+	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), vfs.RenameDurably(disk, journalFilesIn("data")[0], "data/gregor.journal.1")))
 	if got := recoveredValues(t, disk); !slices.Equal(got, r.written[0]) {
 		t.Errorf("the log has %q", got)
 	}
-	if has, err := HasJournal(disk, "data"); has || err != nil {
+	if has, err := journal.NeedsReplay(disk, "data"); has || err != nil {
 		t.Errorf("HasJournal: %t, %v", has, err)
 	}
 }
@@ -29,7 +32,7 @@ func TestJournalIsNotReplayedAfterRelease090HasRun(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
 	r.appendAndSync(0)
 	disk := r.withoutRecords()
-	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), writeFileAtomic(disk, "data/gregor.journal.0", make([]byte, vfs.Page))))
+	must(t, errors.Join(disk.RemoveAll("data/gregor.journal.0"), vfs.WriteFileAtomic(disk, "data/gregor.journal.0", make([]byte, vfs.Page))))
 	if got := recoveredValues(t, disk); len(got) > 0 {
 		t.Errorf("the log has %q", got)
 	}
@@ -58,15 +61,15 @@ func TestPreviousReleaseIsKeptOutWhileTheJournalMayHaveRecords(t *testing.T) {
 }
 
 func TestLaterFormatOfTheJournalEndsTheStartBeforeAnyWrite(t *testing.T) {
-	for _, name := range append(JournalFiles[:], "gregor.journal.1") {
+	for _, name := range append(journal.Files[:], "gregor.journal.1") {
 		for _, torn := range []bool{false, true} {
 			r := newJournalRig(t, 1, 1<<20, "other")
 			header := append([]byte("gregor journal 2"), make([]byte, vfs.Page-16)...)
 			if !torn {
-				binary.BigEndian.PutUint32(header[32:], checksum(header[:32]))
+				binary.BigEndian.PutUint32(header[32:], format.Checksum(header[:32]))
 			}
 			disk := r.mem.KillClone()
-			must(t, writeFileAtomic(disk, "other/"+name, header))
+			must(t, vfs.WriteFileAtomic(disk, "other/"+name, header))
 			writes := 0
 			m, err := openJournaled(vfs.NewFaulty(disk, func(op vfs.Op) *vfs.Fault {
 				if !slices.Contains([]vfs.OpKind{vfs.OpOpen, vfs.OpRead, vfs.OpStat, vfs.OpSize}, op.Kind) {
@@ -77,7 +80,7 @@ func TestLaterFormatOfTheJournalEndsTheStartBeforeAnyWrite(t *testing.T) {
 			if err == nil {
 				m.unlock()
 			}
-			if isLaterFormat(err) == torn || !torn && writes > 0 || torn && err != nil {
+			if format.IsLaterFormat(err) == torn || !torn && writes > 0 || torn && err != nil {
 				t.Errorf("%s, torn %t: the start ends with %v after %d changes", name, torn, err, writes)
 			}
 		}
@@ -93,7 +96,7 @@ func TestJournalFileWithAnotherNameIsNotWrittenAgain(t *testing.T) {
 		var err error
 		r.m, err = Open(Options{FS: vfs.OS{}, Dirs: []string{dir}, NodeID: 1})
 		must(t, err)
-		r.logs[0], err = r.m.CreateLogIn(dir, journalPartition(0), TopicID{7}, DefaultLogConfig())
+		r.logs[0], err = r.m.CreateLogIn(dir, journalPartition(0), TopicID{7}, logconfig.Default())
 		must(t, err)
 		r.appendAndSync(0)
 		r.logs[0].shut()

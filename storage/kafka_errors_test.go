@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 )
 
 // produceCase is a Produce request and what Apache Kafka 4.3.1 answered to it. With GREGOR_KAFKA=host:port in the
@@ -52,7 +53,7 @@ var produceTopics = map[string]map[string]string{
 }
 
 func produceTopicConfig(name string) LogConfig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	switch name {
 	case "compact":
 		cfg.Compact, cfg.Delete = true, false
@@ -323,7 +324,7 @@ func TestProduceErrorsLikeKafka(t *testing.T) {
 		}
 	}
 	m := newTestManager(t)
-	logs := map[Validation]map[string]*Log{Relaxed: {}, Strict: {}}
+	logs := map[Validation]map[string]*Log{logconfig.Relaxed: {}, logconfig.Strict: {}}
 	for mode, byName := range logs {
 		for name := range produceTopics {
 			cfg := produceTopicConfig(name)
@@ -346,8 +347,8 @@ func TestProduceErrorsLikeKafka(t *testing.T) {
 			if real != nil {
 				c.compareKafka(t, real.produce(t, c.topic+suffix, c.version, c.records(time.Now().UnixMilli())))
 			}
-			c.compareOurs(t, logs[Relaxed][c.topic], Relaxed)
-			c.compareOurs(t, logs[Strict][c.topic], Strict)
+			c.compareOurs(t, logs[logconfig.Relaxed][c.topic], logconfig.Relaxed)
+			c.compareOurs(t, logs[logconfig.Strict][c.topic], logconfig.Strict)
 		})
 	}
 }
@@ -366,7 +367,7 @@ func (c *produceCase) compareOurs(t *testing.T, l *Log, mode Validation) {
 	want := c.code
 	if c.ours != nil {
 		want = c.ours.relaxed
-		if mode == Strict {
+		if mode == logconfig.Strict {
 			want = c.ours.strict
 		}
 	}

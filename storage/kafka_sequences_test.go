@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 )
 
 // sequenceStep is one batch of an idempotent producer and what Apache Kafka 4.3.1 answered; see produceCase.
@@ -68,7 +69,7 @@ func TestSequencesLikeKafka(t *testing.T) {
 			if real != nil {
 				real.create(t, topic, nil)
 			}
-			l, err := m.CreateLog(TopicPartition{Topic: topic, Partition: 0}, TopicID{}, DefaultLogConfig())
+			l, err := m.CreateLog(TopicPartition{Topic: topic, Partition: 0}, TopicID{}, logconfig.Default())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,6 +13,10 @@ import (
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logdir"
+	"github.com/gregor-broker/gregor/storage/producers"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,7 +36,7 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			nudge:              m.background.nudge,
 			remove:             func(name string, at time.Time) { m.removeLater(d, name, at) },
 			lowerCheckpoints:   d.lower,
-			checkpointRecovery: func() error { return m.checkpoint(d, recoveryPointFile) },
+			checkpointRecovery: func() error { return m.checkpoint(d, format.RecoveryPointFile) },
 			strayName:          func() string { return m.strayName(d, tp) },
 			strayMade:          func(stray string) { m.noteStray(d, path.Base(stray)) },
 
@@ -41,25 +45,25 @@ func (m *Manager) newLog(d *logDir, tp TopicPartition, cfg LogConfig) *Log {
 			openFilesBlockRenames: m.opts.openFilesBlockRenames,
 			producerGate:          m.opts.ProducerGate,
 		},
-		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: newProducers(), lowestTruncation: math.MaxInt64,
+		tp: tp, dir: d, path: path.Join(d.path, tp.String()), producers: producers.New(), lowestTruncation: math.MaxInt64,
 	}
 	l.id.Store(&TopicID{})
 	l.cfg.Store(&cfg)
 	l.firstUnstable.Store(-1)
 	l.cleaned.Store(-1)
-	l.notes.Store(&cleanerNotes{})
+	l.notes.Store(&cleaner.Notes{})
 	return l
 }
 
 // readID reads partition.metadata. A file that is missing or torn leaves the id unknown; CreateLogIn then sets it.
 // A file that cannot be read is an error: the log would be taken for a stray one.
 func (l *Log) readID() error {
-	name := path.Join(l.path, partitionMetaFile)
-	data, err := readFile(l.fs, name, smallFileLimit)
+	name := path.Join(l.path, format.PartitionMetaFile)
+	data, err := format.ReadFile(l.fs, name, format.SmallFileLimit)
 	// A power cut leaves the file of a new log empty, or with zeros. That counts as a missing file.
 	if err == nil && len(bytes.TrimLeft(data, "\x00")) > 0 {
 		var id TopicID
-		if id, err = parsePartitionMeta(name, data); err == nil {
+		if id, err = format.ParsePartitionMeta(name, data); err == nil {
 			l.id.Store(&id)
 		}
 	}
@@ -137,7 +141,7 @@ func (m *Manager) reserve(d *logDir, tp TopicPartition) (*Log, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return nil, errClosed
+		return nil, logdir.ErrClosed
 	}
 	if l := m.logs[tp]; l != nil {
 		return l, nil
@@ -197,11 +201,11 @@ func (l *Log) writeID(fsys vfs.FS, id TopicID) error {
 	if id == (TopicID{}) {
 		return nil
 	}
-	f, err := fsys.Create(path.Join(l.path, partitionMetaFile))
+	f, err := fsys.Create(path.Join(l.path, format.PartitionMetaFile))
 	if err != nil {
 		return err
 	}
-	if err := writeFull(f, formatPartitionMeta(id), 0); err != nil {
+	if err := vfs.WriteFull(f, format.EncodePartitionMeta(id), 0); err != nil {
 		f.Close()
 		return err
 	}
@@ -213,12 +217,12 @@ func (l *Log) writeID(fsys vfs.FS, id TopicID) error {
 // syncID makes the topic id durable. It writes the id again, because an fsync that failed in an earlier process may have left the id
 // in the page cache only (recover_rewrite.go).
 func (l *Log) syncID() error {
-	f, err := l.fs.Open(path.Join(l.path, partitionMetaFile))
+	f, err := l.fs.Open(path.Join(l.path, format.PartitionMetaFile))
 	if err != nil {
 		return err
 	}
-	text := formatPartitionMeta(l.ID())
-	if err = writeFull(f, text, 0); err == nil {
+	text := format.EncodePartitionMeta(l.ID())
+	if err = vfs.WriteFull(f, text, 0); err == nil {
 		err = f.Truncate(int64(len(text)))
 	}
 	if err == nil {
@@ -252,7 +256,7 @@ func (l *Log) adopt(id TopicID, cfg LogConfig) error {
 // read before stay good. A log that is not there is no error. DeleteLog does not wait for background work on the log, such as
 // a slow fsync. Until that work has ended, no log of the same name can be created.
 func (m *Manager) DeleteLog(tp TopicPartition) error {
-	return m.takeOut(tp, deleteDirSuffix, func(l *Log, to string) error {
+	return m.takeOut(tp, format.DeleteDirSuffix, func(l *Log, to string) error {
 		m.removeLater(l.dir, to, m.opts.Now().Add(time.Duration(l.Config().FileDeleteDelayMs)*time.Millisecond))
 		return nil
 	})
@@ -304,7 +308,7 @@ func (m *Manager) takeOut(tp TopicPartition, suffix string, renamed func(l *Log,
 
 // renameOut is the step of takeOut that follows the closing of the log's files.
 func (m *Manager) renameOut(l *Log, suffix string, seq int64, renamed func(l *Log, to string) error) error {
-	if suffix == strayDirSuffix && l.dir.err() == nil {
+	if suffix == format.StrayDirSuffix && l.dir.err() == nil {
 		l.dir.warnOfUnsavedOffsets(l.log, l.tp, l.offsetsToSave().writeToStray(l.files, l.path))
 	}
 	if l.dir.err() != nil {
@@ -334,7 +338,7 @@ func (m *Manager) release(l *Log) (seq int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return 0, errClosed
+		return 0, logdir.ErrClosed
 	}
 	if m.logs[l.tp] != l {
 		return 0, nil

@@ -7,11 +7,14 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 func smallSegments() LogConfig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 2000
 	return cfg
 }
@@ -120,7 +123,7 @@ func TestLogDirsThatExistedEmptySurviveAPowerCut(t *testing.T) {
 	must(t, disk.MkdirAll("b"))
 	must(t, openTwoDirs(t, disk).Close(t.Context()))
 	for seed := range uint64(20) {
-		if _, err := disk.CrashClone(seed).Stat("b/" + metaPropertiesFile); err != nil {
+		if _, err := disk.CrashClone(seed).Stat("b/" + format.MetaPropertiesFile); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
@@ -128,9 +131,9 @@ func TestLogDirsThatExistedEmptySurviveAPowerCut(t *testing.T) {
 
 func TestFormattedLogDirSurvivesAPowerCut(t *testing.T) {
 	disk := vfs.NewMem()
-	must(t, Format(disk, "data/logs", Identity{ClusterID: "cluster", NodeID: 1}))
+	must(t, logdir.Format(disk, "data/logs", logdir.Identity{ClusterID: "cluster", NodeID: 1}))
 	for seed := range uint64(20) {
-		if _, err := disk.CrashClone(seed).Stat("data/logs/" + metaPropertiesFile); err != nil {
+		if _, err := disk.CrashClone(seed).Stat("data/logs/" + format.MetaPropertiesFile); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
@@ -144,5 +147,5 @@ func TestFormatNeedsNoPermissionToSyncTheParent(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, Format(disk, "data/logs", Identity{ClusterID: "cluster", NodeID: 1}))
+	must(t, logdir.Format(disk, "data/logs", logdir.Identity{ClusterID: "cluster", NodeID: 1}))
 }

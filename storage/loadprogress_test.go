@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -20,10 +21,10 @@ func TestSlowRecoveryLogsItsProgress(t *testing.T) {
 		must(t, err)
 		appendValues(t, l, 2, 100)
 		must(t, m.Close(t.Context()))
-		must(t, disk.Remove("a/"+cleanShutdownFile))
+		must(t, disk.Remove("a/"+format.CleanShutdownFile))
 
 		slow := vfs.NewFaulty(disk, nil)
-		reached, release := holdOps(slow, func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, logSuffix) })
+		reached, release := holdOps(slow, func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, format.LogSuffix) })
 		go func() {
 			<-reached
 			time.Sleep(2*progressInterval + time.Second)

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logdir"
 )
 
 // SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
@@ -69,7 +71,7 @@ func (l *Log) SyncStart() error {
 	}
 	l.dir.ckptMu.Lock()
 	defer l.dir.ckptMu.Unlock()
-	if err := errors.Join(l.dir.err(), l.dir.startNotes.sync()); err != nil {
+	if err := errors.Join(l.dir.err(), l.dir.startNotes.Sync()); err != nil {
 		return err
 	}
 	l.syncedStart.Store(min(start, l.start.Load())) // a truncation may have come between
@@ -84,8 +86,8 @@ func (l *Log) needsNote(start int64) bool {
 // noteStart lets a log start survive the end of the process. Under housekeepingMu.
 func (l *Log) noteStart(start int64) {
 	if l.needsNote(start) {
-		l.dir.startNotes.note(purgedLog{l}, startNote{
-			noteKey: l.noteKey(), epoch: l.EpochAt(start - 1), start: start, boot: l.dir.startNotes.boot, survivesReboot: !l.cfg.Load().WriteCaching,
+		l.dir.startNotes.Note(purgedLog{l}, format.StartNote{
+			LogID: l.noteKey(), Epoch: l.EpochAt(start - 1), Start: start, Boot: l.dir.startNotes.Boot, SurvivesReboot: !l.cfg.Load().WriteCaching,
 		})
 	}
 }
@@ -93,7 +95,7 @@ func (l *Log) noteStart(start int64) {
 // noteStartAgain makes up for a note that found no space.
 func (l *Log) noteStartAgain() {
 	start := l.start.Load()
-	if !l.needsNote(start) || l.dir.startNotes.has(l.noteKey(), purgedLog{l}, start) || l.dir.hasCheckpointed(logStartFile, l.tp, start) {
+	if !l.needsNote(start) || l.dir.startNotes.Has(l.noteKey(), purgedLog{l}, start) || l.dir.hasCheckpointed(format.LogStartFile, l.tp, start) {
 		return
 	}
 	l.housekeepingMu.Lock()
@@ -103,7 +105,7 @@ func (l *Log) noteStartAgain() {
 	}
 }
 
-// purgedLog implements notedLog.
+// purgedLog implements logdir.NotedLog.
 type purgedLog struct{ *Log }
 
 func (l purgedLog) HasFilesBelow(start int64) bool {
@@ -111,15 +113,15 @@ func (l purgedLog) HasFilesBelow(start int64) bool {
 }
 
 // resumeStartNotes gives the notes that a crash has left to the logs that were loaded.
-func (d *logDir) resumeStartNotes(slots []startNote, logs []*Log) {
-	loaded := map[noteKey]notedLog{}
+func (d *logDir) resumeStartNotes(slots []format.StartNote, logs []*Log) {
+	loaded := map[format.LogID]logdir.NotedLog{}
 	for _, l := range logs {
 		loaded[l.noteKey()] = purgedLog{l}
 	}
-	d.startNotes.resume(slots, loaded, len(d.unmounted) > 0)
+	d.startNotes.Resume(slots, loaded, len(d.unmounted) > 0)
 }
 
-func (l *Log) noteKey() noteKey { return noteKey{topic: l.ID(), partition: l.tp.Partition} }
+func (l *Log) noteKey() format.LogID { return format.LogID{Topic: l.ID(), Partition: l.tp.Partition} }
 
 // raiseStart moves the log start up. Under mu.
 func (l *Log) raiseStart(off int64) {
@@ -127,7 +129,7 @@ func (l *Log) raiseStart(off int64) {
 		return
 	}
 	l.start.Store(off)
-	l.producers.forgetBelow(off)
+	l.producers.ForgetBelow(off)
 	l.publishTxns()
 }
 
@@ -151,7 +153,7 @@ func (m *Manager) CheckpointLogStarts() (err error) {
 }
 
 func (m *Manager) checkpointStarts(d *logDir) error {
-	d.startNotes.eraseObsolete()
+	d.startNotes.EraseObsolete()
 	m.eachLog(d, (*Log).noteStartAgain)
-	return m.checkpoint(d, logStartFile)
+	return m.checkpoint(d, format.LogStartFile)
 }

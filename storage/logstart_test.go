@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -36,7 +37,7 @@ func TestLogStartStaysSavedWhileRetentionDeletesItsSegments(t *testing.T) {
 
 	var killed *vfs.Mem
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if killed == nil && op.Kind == vfs.OpRename && strings.Contains(op.Name, logSuffix) {
+		if killed == nil && op.Kind == vfs.OpRename && strings.Contains(op.Name, format.LogSuffix) {
 			if !r.l.hasFilesBelow(start) {
 				t.Error("a checkpoint would leave out the log start, and the segments below it still exist")
 			}
@@ -71,7 +72,7 @@ func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
 
 func TestShortWriteOfANoteLeavesTheOldOrTheRequestedLogStart(t *testing.T) {
 	const requested, withChecksum = 5, 40
-	for written := range startSlotSize {
+	for written := range format.StartSlotSize {
 		r := committedRig(t)
 		must(t, r.l.SetLogStartOffset(2))
 		must(t, r.m.CheckpointLogStarts())
@@ -87,25 +88,25 @@ func TestShortWriteOfANoteLeavesTheOldOrTheRequestedLogStart(t *testing.T) {
 }
 
 func TestOutdatedNoteOfALogStartHidesNothing(t *testing.T) {
-	for name, change := range map[string]func(*startNote){
-		"another topic":        func(n *startNote) { n.topic[1]++ },
-		"another leader epoch": func(n *startNote) { n.epoch++ },
-		"an earlier boot":      func(n *startNote) { n.boot++ },
-		"beyond the log end":   func(n *startNote) { n.start += 1000 },
+	for name, change := range map[string]func(*format.StartNote){
+		"another topic":        func(n *format.StartNote) { n.Topic[1]++ },
+		"another leader epoch": func(n *format.StartNote) { n.Epoch++ },
+		"an earlier boot":      func(n *format.StartNote) { n.Boot++ },
+		"beyond the log end":   func(n *format.StartNote) { n.Start += 1000 },
 	} {
 		r := committedRig(t)
 		end := r.l.LogEndOffset()
-		note := startNote{noteKey: r.l.noteKey(), epoch: r.l.EpochAt(end - 1), start: end, boot: r.l.dir.startNotes.boot}
+		note := format.StartNote{LogID: r.l.noteKey(), Epoch: r.l.EpochAt(end - 1), Start: end, Boot: r.l.dir.startNotes.Boot}
 		change(&note)
-		r.l.dir.startNotes.note(purgedLog{r.l}, note)
+		r.l.dir.startNotes.Note(purgedLog{r.l}, note)
 		disk := r.mem.KillClone()
 		must(t, r.open(disk))
 		if start := r.l.LogStartOffset(); start != 0 {
 			t.Errorf("%s: the log starts at %d", name, start)
 		}
-		data, err := readFile(disk, "data/"+startNotesFile, smallFileLimit)
+		data, err := format.ReadFile(disk, "data/"+format.StartNotesFile, format.SmallFileLimit)
 		must(t, err)
-		if left := parseStartNotes(data); !slices.Equal(left, []startNote{{}}) {
+		if left := format.ParseStartNotes(data); !slices.Equal(left, []format.StartNote{{}}) {
 			t.Errorf("%s: the file still has %v", name, left)
 		}
 	}
@@ -133,7 +134,7 @@ func TestTruncationThatWaitsForSpaceLeavesNoStray(t *testing.T) {
 	must(t, r.l.SetLogStartOffset(r.model.end-1))
 	must(t, r.m.CheckpointLogStarts())
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, logStartFile) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, format.LogStartFile) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
@@ -151,10 +152,10 @@ func TestTruncationThatWaitsForSpaceLeavesNoStray(t *testing.T) {
 func TestRepeatedTruncationOfAnOperatorsLogSetsItsRecordsAside(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.m.Close(t.Context()))
-	must(t, r.mem.Remove("data/"+highWatermarkFile))
+	must(t, r.mem.Remove("data/"+format.HighWatermarkFile))
 	must(t, r.open(r.faulty))
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, txnSuffix) {
+		if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, format.TxnSuffix) {
 			return &vfs.Fault{Err: syscall.EMFILE}
 		}
 		return nil
@@ -175,14 +176,14 @@ func TestCheckpointMakesUpForAMissingNote(t *testing.T) {
 	r := committedRig(t)
 	r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
 	must(t, r.l.SetLogStartOffset(5))
-	if r.l.dir.startNotes.has(r.l.noteKey(), purgedLog{r.l}, 5) {
+	if r.l.dir.startNotes.Has(r.l.noteKey(), purgedLog{r.l}, 5) {
 		t.Fatal("the note was written")
 	}
 	must(t, r.m.CheckpointLogStarts())
-	data, err := readFile(r.mem.CrashClone(1), "data/"+startNotesFile, smallFileLimit)
+	data, err := format.ReadFile(r.mem.CrashClone(1), "data/"+format.StartNotesFile, format.SmallFileLimit)
 	must(t, err)
-	want := startNote{noteKey: r.l.noteKey(), epoch: r.l.EpochAt(4), start: 5, boot: r.l.dir.startNotes.boot, survivesReboot: true}
-	if got := parseStartNotes(data); !slices.Equal(got, []startNote{want}) {
+	want := format.StartNote{LogID: r.l.noteKey(), Epoch: r.l.EpochAt(4), Start: 5, Boot: r.l.dir.startNotes.Boot, SurvivesReboot: true}
+	if got := format.ParseStartNotes(data); !slices.Equal(got, []format.StartNote{want}) {
 		t.Errorf("the notes are %v, want %v", got, want)
 	}
 }
@@ -191,7 +192,7 @@ func TestCleanShutdownLeavesLogStartsToTheCheckpoint(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.l.SetLogStartOffset(5))
 	must(t, r.m.Close(t.Context()))
-	if _, err := r.mem.Stat("data/" + startNotesFile); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := r.mem.Stat("data/" + format.StartNotesFile); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the notes are left: %v", err)
 	}
 	must(t, r.open(r.mem.CrashClone(1)))
@@ -204,7 +205,7 @@ func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.l.SetLogStartOffset(5))
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, startNotesFile) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, format.StartNotesFile) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
@@ -214,18 +215,7 @@ func TestTruncationWaitsUntilTheNoteIsErased(t *testing.T) {
 	}
 	r.faulty.SetRule(nil)
 	must(t, r.l.TruncateTo(0))
-	if r.l.dir.startNotes.has(r.l.noteKey(), purgedLog{r.l}, 5) {
+	if r.l.dir.startNotes.Has(r.l.noteKey(), purgedLog{r.l}, 5) {
 		t.Error("the note is still there")
 	}
-}
-
-func FuzzStartNotes(f *testing.F) {
-	f.Add(slices.Concat(make([]byte, startSlotSize), startNote{noteKey{topic: TopicID{9}, partition: 3}, 7, 100, 5, true}.encode(), []byte("torn")))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, n := range parseStartNotes(data) {
-			if again := parseStartNotes(n.encode()); n.start < 0 || !slices.Equal(again, []startNote{n}) {
-				t.Fatalf("%v became %v", n, again)
-			}
-		}
-	})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/inflate"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // OffsetForTimestamp returns the first record below upTo whose timestamp is ts or later.
@@ -23,7 +25,7 @@ func (l *Log) OffsetForTimestamp(ts int64, upTo int64) (TimestampOffset, bool, e
 func (l *Log) lookUp(search func() (TimestampOffset, bool, error)) (TimestampOffset, bool, error) {
 	for {
 		t, ok, err := search()
-		if errors.Is(err, errGone) {
+		if errors.Is(err, logfile.ErrGone) {
 			if err = l.stillThere(); err == nil {
 				continue
 			}
@@ -37,7 +39,7 @@ func (l *Log) lookUp(search func() (TimestampOffset, bool, error)) (TimestampOff
 
 // lookupError tells corrupt records from a failing disk, and both from a log that was deleted.
 func (l *Log) lookupError(err error) error {
-	if errors.Is(err, errGone) {
+	if errors.Is(err, logfile.ErrGone) {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "log %s was deleted", l.tp)
 	}
 	if protocol.Code(err) > 0 {
@@ -74,14 +76,14 @@ func (l *Log) searchTimeIn(s *segment, ts, start, upTo int64) (found TimestampOf
 	if err != nil {
 		return found, false, err
 	}
-	defer h.release()
+	defer h.Release()
 	s.touch()
 	v := l.view(s, 0, 0)
 	if v.limit < 0 {
 		v.limit, v.segEnd = s.size.Load(), math.MaxInt64
 	}
-	r := newHeaderReader(h.file, v.limit)
-	defer r.free()
+	r := logfile.NewHeaderReader(h.File, v.limit)
+	defer r.Free()
 	pos, err := s.seekTime(r, ts, v.segEnd)
 	if err != nil {
 		return found, false, err
@@ -94,24 +96,24 @@ func (l *Log) searchTimeIn(s *segment, ts, start, upTo int64) (found TimestampOf
 	return scanTime(l, h, s, pos, ts, start, upTo)
 }
 
-func scanTime(l *Log, h *handle, s *segment, pos, ts, start, upTo int64) (found TimestampOffset, ok bool, err error) {
-	headers := newHeaderReader(h.file, l.segmentLimit(s))
-	defer headers.free()
-	err = headers.each(pos, func(b protocol.Batch, pos int64) error {
+func scanTime(l *Log, h *logfile.Handle, s *segment, pos, ts, start, upTo int64) (found TimestampOffset, ok bool, err error) {
+	headers := logfile.NewHeaderReader(h.File, l.segmentLimit(s))
+	defer headers.Free()
+	err = headers.Each(pos, func(b protocol.Batch, pos int64) error {
 		if b.BaseOffset() >= upTo {
 			return io.EOF
 		}
 		if b.MaxTimestamp() < ts || b.LastOffset() < start {
 			return nil
 		}
-		whole, err := headers.whole(pos, b)
+		whole, err := headers.Whole(pos, b)
 		if err != nil {
 			return err
 		}
 		found, ok, err = l.firstRecord(whole, func(offset, recordTs int64) bool {
 			return recordTs >= ts && offset >= start
 		})
-		if isUnreadable(err) {
+		if inflate.IsUnreadable(err) {
 			return nil // readers have to go on behind it, too
 		}
 		if err != nil {
@@ -143,7 +145,7 @@ func (l *Log) segmentLimit(s *segment) int64 {
 // log's own batches have. As in the log, a batch that nobody can read has no records.
 func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (TimestampOffset, bool, error) {
 	first, found, err := l.firstRecord(b, match)
-	if isUnreadable(err) {
+	if inflate.IsUnreadable(err) {
 		return TimestampOffset{}, false, nil
 	}
 	return first, found, err
@@ -151,7 +153,7 @@ func (l *Log) FirstRecord(b protocol.Batch, match func(offset, ts int64) bool) (
 
 // firstRecord returns the first record of a batch for which match says yes. It unpacks the batch no further than that.
 func (l *Log) firstRecord(b protocol.Batch, match func(offset, ts int64) bool) (first TimestampOffset, found bool, err error) {
-	_, err = l.inflater.walk(b, decompressLimit, decompressLimit, func(r *protocol.RecordStream) error {
+	_, err = l.inflater.Walk(b, inflate.StoredLimit, inflate.StoredLimit, func(r *protocol.RecordStream) error {
 		for rec, ok := r.Next(); ok; rec, ok = r.Next() {
 			offset, ts := b.BaseOffset()+int64(rec.OffsetDelta), b.BaseTimestamp()+rec.TimestampDelta
 			if b.LogAppendTime() {
@@ -217,7 +219,7 @@ func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int6
 	if err != nil {
 		return -1, -1, err
 	}
-	defer h.release()
+	defer h.Release()
 	limit := l.segmentLimit(s)
 	pos, _, err := s.find(h, start, limit)
 	if errors.Is(err, io.EOF) {
@@ -227,13 +229,13 @@ func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int6
 		return -1, -1, err
 	}
 	ts, offset = -1, -1
-	err = eachHeader(h.file, pos, limit, func(b protocol.Batch, pos int64) error {
+	err = logfile.EachHeader(h.File, pos, limit, func(b protocol.Batch, pos int64) error {
 		if b.Count() == 0 {
 			return nil
 		}
 		latest := b.MaxTimestamp()
 		if b.BaseOffset() < start && latest > ts {
-			whole, err := readBatch(h.file, pos, b)
+			whole, err := logfile.ReadBatch(h.File, pos, b)
 			if err != nil {
 				return err
 			}
@@ -244,7 +246,7 @@ func (l *Log) maxTimestampFrom(s *segment, ts, offset, start int64) (int64, int6
 				}
 				return false
 			})
-			if err != nil && !isUnreadable(err) {
+			if err != nil && !inflate.IsUnreadable(err) {
 				return err
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -16,7 +18,7 @@ import (
 func TestMaxTimestampAfterDeleteRecords(t *testing.T) {
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		cfg := DefaultLogConfig()
+		cfg := logconfig.Default()
 		cfg.SegmentBytes, cfg.IndexIntervalBytes = 700, 100
 		m, l := openCompact(t, vfs.NewMem(), "d", cfg, CleanerConfig{})
 		var times []int64
@@ -55,7 +57,7 @@ func TestMaxTimestampAfterDeleteRecords(t *testing.T) {
 
 // TestLookupsInClosedLog: they say so.
 func TestLookupsInClosedLog(t *testing.T) {
-	m, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
+	m, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	appendKeyed(t, l, []byte("k"), nil)
 	if err := m.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -72,7 +74,7 @@ func TestLookupsInClosedLog(t *testing.T) {
 // TestSnapshotsOfStops: a log has a producer snapshot for each segment and one of its last stop, however often it was stopped.
 func TestSnapshotsOfStops(t *testing.T) {
 	fs := vfs.NewMem()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes = true, false, 1000
 	for range 20 {
 		m, l := openCompact(t, fs, "d", cfg, CleanerConfig{})
@@ -89,7 +91,7 @@ func TestSnapshotsOfStops(t *testing.T) {
 		}
 		snapshots := 0
 		for _, f := range files {
-			if _, suffix, _ := parseFileName(f.Name); suffix == snapshotSuffix {
+			if _, suffix, _ := format.ParseFileName(f.Name); suffix == format.SnapshotSuffix {
 				snapshots++
 			}
 		}

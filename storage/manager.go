@@ -19,6 +19,13 @@ import (
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/internal/pace"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/inflate"
+	"github.com/gregor-broker/gregor/storage/journal"
+	"github.com/gregor-broker/gregor/storage/logdir"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -32,15 +39,15 @@ type Manager struct {
 	volatile    bool // see env.volatile
 	dirs        []*logDir
 	cache       *segmentCache
-	indexes     *indexEnv
-	inflater    *inflater
+	indexes     *index.Env
+	inflater    *inflate.Inflater
 	brokerEpoch atomic.Int64
 	// producerExpirationMs is producer.id.expiration.ms.
 	producerExpirationMs atomic.Int64
 	spaceLimits          atomic.Pointer[SpaceLimits]
 	started              atomic.Bool
 	background           background
-	cleaner              *cleaner
+	cleaner              *cleaner.Cleaner
 	movePace             *pace.Pacer
 	movedBytes           atomic.Int64
 	// shortened: a log that Open loaded ends below the high watermark that was checkpointed.
@@ -80,25 +87,25 @@ type Manager struct {
 func Open(opts Options) (*Manager, error) {
 	opts.setDefaults()
 	m := &Manager{
-		opts: opts, logs: map[TopicPartition]*Log{}, changing: map[TopicPartition]error{}, inflater: newInflater(opts.MemoryLimit),
+		opts: opts, logs: map[TopicPartition]*Log{}, changing: map[TopicPartition]error{}, inflater: inflate.New(opts.MemoryLimit),
 		freed: map[TopicPartition]*freedNames{},
 		moves: map[TopicPartition]*Move{}, preferred: map[TopicPartition]string{}, leftovers: map[TopicPartition][]string{},
 		strays: map[TopicPartition][]strayLog{},
 	}
 	_, m.volatile = opts.FS.(vfs.Volatile)
 	m.SetSpaceLimits(opts.Space)
-	var spaces []*dirSpace
+	var spaces []*space.Dir
 	for _, dir := range opts.Dirs {
-		spaces = append(spaces, newDirSpace(dir, spaceOptions{
-			fs: opts.FS, nodeID: opts.NodeID, limits: &m.spaceLimits, running: &m.started, log: opts.Log, now: opts.Now,
+		spaces = append(spaces, space.NewDir(dir, space.Options{
+			FS: opts.FS, NodeID: opts.NodeID, Limits: &m.spaceLimits, Running: &m.started, Log: opts.Log, Now: opts.Now,
 		}))
 	}
-	m.files = vfs.Bounded(watchFS(opts.FS, spaces), opts.Dirs)
+	m.files = vfs.Bounded(space.WatchFS(opts.FS, spaces), opts.Dirs)
 	m.retryingFS = vfs.NewPatient(m.files)
 	m.opts.FS = m.retryingFS
 	m.movePace = newDiskPacer()
 	m.cache = &segmentCache{maxOpen: openSegments(vfs.MaxOpen())}
-	m.indexes = &indexEnv{fs: m.retryingFS, files: m.files, keptEntries: opts.thresholds.keptEntries, blockEntries: opts.thresholds.blockEntries}
+	m.indexes = &index.Env{FS: m.retryingFS, Files: m.files, KeptEntries: opts.thresholds.keptEntries, BlockEntries: opts.thresholds.blockEntries}
 	m.brokerEpoch.Store(opts.BrokerEpoch)
 	m.producerExpirationMs.Store(opts.ProducerIDExpirationMs)
 	m.background.init()
@@ -129,7 +136,7 @@ func Open(opts Options) (*Manager, error) {
 
 // openDirs opens the directories and loads their logs. An error of a directory takes that one offline; what is returned
 // must keep the broker from starting.
-func (m *Manager) openDirs(spaces []*dirSpace) error {
+func (m *Manager) openDirs(spaces []*space.Dir) error {
 	if err := CheckFormats(m.opts.FS, m.opts.Dirs...); err != nil {
 		return err
 	}
@@ -205,7 +212,7 @@ func (m *Manager) dropLogs(d *logDir) {
 // reports an unmounted log, and does so only once.
 func (m *Manager) noteMissing() {
 	for _, d := range m.dirs {
-		for tp, hw := range d.written[highWatermarkFile] {
+		for tp, hw := range d.written[format.HighWatermarkFile] {
 			l := m.logs[tp]
 			if hw == 0 || !d.clean && d.deleted[tp.String()] || d.clean && d.unmounted[tp] || l != nil && (l.dir == d || l.LogEndOffset() >= hw) {
 				continue
@@ -224,8 +231,8 @@ func (e *fatalError) Unwrap() error { return e.error }
 func (m *Manager) unlock() {
 	m.retryingFS.Close()
 	for _, d := range m.dirs {
-		d.startNotes.close()
-		d.journal.close()
+		d.startNotes.Close()
+		d.journal.Close()
 		if d.lock != nil {
 			d.lock.Close()
 		}
@@ -233,51 +240,51 @@ func (m *Manager) unlock() {
 }
 
 func (m *Manager) readCheckpoints(d *logDir) {
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
-		offsets, err := readOffsets(d.fs, path.Join(d.path, file))
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile, format.CleanerFile} {
+		offsets, err := format.ReadOffsets(d.fs, path.Join(d.path, file))
 		if err != nil {
 			// Without it recovery reads more, or records deleted before are there again; nothing is lost.
 			m.opts.Log.Warn().Err(err).Msg("cannot read a checkpoint")
 		}
 		d.written[file] = offsets
 	}
-	d.journal.findMark(d.written[recoveryPointFile], d.clean)
+	d.journal.FindMark(d.written[format.RecoveryPointFile], d.clean)
 }
 
 // loadDir loads the logs that were found in a directory, several at a time.
 func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 	ckpt := maps.Clone(d.written)
-	slots, err := d.startNotes.open(d.clean)
+	slots, err := d.startNotes.Open(d.clean)
 	if err != nil {
 		m.opts.Log.Warn().Err(err).Msg("cannot read the latest log starts; deleted records may be readable again")
 	}
-	noted := map[noteKey]startNote{}
+	noted := map[format.LogID]format.StartNote{}
 	for _, n := range slots {
-		noted[n.noteKey] = n
+		noted[n.LogID] = n
 	}
 	started := m.opts.Now()
-	journaled, err := d.journal.summarize(m.opts.Log)
+	journaled, err := d.journal.Summarize(m.opts.Log)
 	if err != nil {
 		return err
 	}
 	var load []*Log
 	d.deleted = map[string]bool{}
 	for _, e := range entries {
-		log, suffix, ok := parseAside(e.Name)
-		if ok && suffix != futureDirSuffix {
+		log, suffix, ok := format.ParseAside(e.Name)
+		if ok && suffix != format.FutureDirSuffix {
 			d.deleted[log] = true
 		}
-		if ok && suffix == deleteDirSuffix && e.Dir {
+		if ok && suffix == format.DeleteDirSuffix && e.Dir {
 			m.removeLater(d, path.Join(d.path, e.Name), started.Add(time.Duration(m.opts.Defaults.FileDeleteDelayMs)*time.Millisecond))
 			continue
 		}
-		if ok && suffix == draftDirSuffix && e.Dir {
+		if ok && suffix == format.DraftDirSuffix && e.Dir {
 			m.leftDrafts.Store(path.Join(d.path, e.Name), d)
 		}
 		if isStray(e) {
 			m.noteStray(d, e.Name)
 		}
-		tp, ok := parseLogDir(e.Name)
+		tp, ok := format.ParseLogDir(e.Name)
 		if !e.Dir || !ok {
 			continue
 		}
@@ -295,18 +302,18 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 		if err := l.readID(); err != nil {
 			return err
 		}
-		l.lostID = l.ID() == (TopicID{}) && ckpt[recoveryPointFile][l.tp] > 0
-		hw, haveHW := ckpt[highWatermarkFile][l.tp]
+		l.lostID = l.ID() == (TopicID{}) && ckpt[format.RecoveryPointFile][l.tp] > 0
+		hw, haveHW := ckpt[format.HighWatermarkFile][l.tp]
 		if !haveHW {
 			hw = 0
 		}
-		if cleaned, ok := ckpt[cleanerFile][l.tp]; ok {
+		if cleaned, ok := ckpt[format.CleanerFile][l.tp]; ok {
 			l.cleaned.Store(cleaned)
 		}
 		err := l.load(loadState{
-			clean: d.clean, recoveryPoint: ckpt[recoveryPointFile][l.tp],
-			logStart: ckpt[logStartFile][l.tp], highWatermark: hw,
-			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journalEnd: journaled.endOf(l.noteKey()),
+			clean: d.clean, recoveryPoint: ckpt[format.RecoveryPointFile][l.tp],
+			logStart: ckpt[format.LogStartFile][l.tp], highWatermark: hw,
+			cleaned: l.cleaned.Load(), noted: noted[l.noteKey()], journalEnd: journaled.EndOf(l.noteKey()),
 		})
 		if errors.Is(err, errNoLog) {
 			m.passOver(l)
@@ -340,8 +347,8 @@ func (m *Manager) loadDir(d *logDir, entries []vfs.Info) error {
 // correctCheckpoints writes the checkpoints again that are ahead of a log, which a crash or an operator has made shorter.
 // After the next crash they would pass new records off as flushed, cleaned or deleted.
 func (m *Manager) correctCheckpoints(d *logDir) error {
-	for _, file := range []string{recoveryPointFile, logStartFile, cleanerFile} {
-		stale := file == recoveryPointFile && !d.clean
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.CleanerFile} {
+		stale := file == format.RecoveryPointFile && !d.clean
 		for tp, offset := range d.written[file] {
 			if l := m.logs[tp]; l != nil && l.dir == d && offset > l.LogEndOffset() {
 				l.cleaned.Store(min(l.cleaned.Load(), l.LogEndOffset()))
@@ -475,7 +482,7 @@ func (m *Manager) dirAt(dir string) *logDir {
 // FoldsNames says whether a log directory is in a file system that takes names for the same that differ only in case.
 func (m *Manager) FoldsNames() bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool {
-		_, err := d.fs.Stat(path.Join(d.path, strings.ToUpper(metaPropertiesFile)))
+		_, err := d.fs.Stat(path.Join(d.path, strings.ToUpper(format.MetaPropertiesFile)))
 		return err == nil
 	})
 }
@@ -483,4 +490,18 @@ func (m *Manager) FoldsNames() bool {
 // newDiskPacer bounds the average over a second of the bytes that background work reads or writes.
 func newDiskPacer() *pace.Pacer {
 	return pace.New(pace.Options{Allowance: time.Second, ForgetIdle: true})
+}
+
+// CheckFormats returns a *LaterFormatError if any of the directories has a file in a later format. It writes nothing and takes no lock,
+// so call it before the first write to any directory of the node. A file that is missing, damaged or unreadable is left to Open.
+func CheckFormats(files vfs.FS, dirs ...string) error {
+	for _, dir := range dirs {
+		if _, _, err := logdir.ReadProperties(files, dir); format.IsLaterFormat(err) {
+			return err
+		}
+		if err := journal.CheckFormat(files, dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }

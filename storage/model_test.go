@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -83,7 +85,7 @@ func (m *model) visible() []protocol.Batch {
 type facts struct {
 	producers []ProducerState
 	unstable  int64
-	aborted   []abortedTxn // by marker
+	aborted   []index.AbortedTxn // by marker
 	epochs    []EpochStart
 }
 
@@ -114,7 +116,7 @@ func (m *model) facts() facts {
 			}
 			p.CoordinatorEpoch = epoch
 			if kind == protocol.ControlAbort && p.TxnStartOffset >= 0 {
-				f.aborted = append(f.aborted, abortedTxn{producerID: id, firstOffset: p.TxnStartOffset, lastOffset: b.LastOffset()})
+				f.aborted = append(f.aborted, index.AbortedTxn{ProducerID: id, FirstOffset: p.TxnStartOffset, LastOffset: b.LastOffset()})
 			}
 			p.TxnStartOffset = -1
 			continue
@@ -206,7 +208,7 @@ func (m *model) compareFacts(l *Log) error {
 	if got := l.ActiveProducers(); !slices.Equal(got, f.producers) {
 		return fmt.Errorf("producers\n%+v, model\n%+v", got, f.producers)
 	}
-	if known, oldestTxnMs := l.Producers(); known != len(f.producers) || oldestTxnMs != l.producers.oldestTxnMs() {
+	if known, oldestTxnMs := l.Producers(); known != len(f.producers) || oldestTxnMs != l.producers.OldestTxnMs() {
 		return fmt.Errorf("%d producers and a transaction of the time %d are published, model\n%+v", known, oldestTxnMs, f.producers)
 	}
 	l.SetHighWatermark(m.end) // forgets the transactions that have ended
@@ -228,8 +230,8 @@ func (m *model) compareFacts(l *Log) error {
 	first := (*l.segs.Load())[0].base
 	var listed []AbortedTxn
 	for _, t := range f.aborted {
-		if t.lastOffset >= max(first, m.start) {
-			listed = append(listed, AbortedTxn{t.producerID, t.firstOffset})
+		if t.LastOffset >= max(first, m.start) {
+			listed = append(listed, AbortedTxn{t.ProducerID, t.FirstOffset})
 		}
 	}
 	if !slices.Equal(aborted, listed) {
@@ -316,7 +318,7 @@ func (r *rig) apply(err error, change func(*model)) error {
 var rigPartition = TopicPartition{Topic: "crash", Partition: 0}
 
 func rigConfig(rng *rand.Rand) LogConfig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = int64(600 + rng.IntN(3000))
 	if cfg.SegmentBytes%3 == 0 {
 		cfg.SegmentBytes *= 10 // room for several snapshots

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -137,7 +138,7 @@ func (m *Manager) beginMove(l *Log, dir string, automatic bool) (*Move, error) {
 
 // MovableName says whether the copy of a log can have a name: that must not be longer than a file name.
 func MovableName(tp TopicPartition) bool {
-	return len(tp.String())+len(".")+32+len(futureDirSuffix) <= 255
+	return len(tp.String())+len(".")+32+len(format.FutureDirSuffix) <= 255
 }
 
 // enterMove makes the move known, and returns the end of its directory's name.
@@ -154,9 +155,9 @@ func (m *Manager) enterMove(mv *Move) (unique string, err error) {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // does not fail
 	if mv.automatic {
-		return automaticPrefix + hex.EncodeToString(id[:8]) + futureDirSuffix, nil
+		return automaticPrefix + hex.EncodeToString(id[:8]) + format.FutureDirSuffix, nil
 	}
-	return "." + hex.EncodeToString(id[:]) + futureDirSuffix, nil // no leftover has that name
+	return "." + hex.EncodeToString(id[:]) + format.FutureDirSuffix, nil // no leftover has that name
 }
 
 // leave makes the move unknown.
@@ -201,7 +202,7 @@ func writeMark(files vfs.FS, name string, id TopicID) error {
 	if err != nil {
 		return err
 	}
-	return writeFileAtomic(files, name, append(data, '\n'))
+	return vfs.WriteFileAtomic(files, name, append(data, '\n'))
 }
 
 // unmark has the old log claim no more that the new one counts, durably. Under housekeepingMu.
@@ -210,7 +211,7 @@ func (mv *Move) unmark() error {
 	if gone := l.removed.Load() || l.dir.err() != nil; gone || !mv.marking {
 		return nil
 	}
-	if err := removeDurably(l.fs, path.Join(l.path, movedToFile)); err != nil {
+	if err := vfs.RemoveDurably(l.fs, path.Join(l.path, format.MovedToFile)); err != nil {
 		return l.dir.fail(err)
 	}
 	mv.marked, mv.marking = false, false

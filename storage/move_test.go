@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -424,7 +426,7 @@ func runMoveFault(seed uint64, n int, fault vfs.Fault) (in string, err error) {
 	if stepErr != nil && r.l.Dir() != home {
 		return in, stepErr // nothing may fail after the log has its new place, but for the removal of what is left
 	}
-	r.now = r.now.Add(quotaPause) // a directory that was full has space again
+	r.now = r.now.Add(space.QuotaPause) // a directory that was full has space again
 	for _, d := range r.m.dirs {
 		r.m.watchSpace(d, r.now)
 	}
@@ -552,7 +554,7 @@ func TestMoveToDirThatComesBack(t *testing.T) {
 // TestSlicesOutliveAMove holds slices over a move and the removal of the old log.
 func TestSlicesOutliveAMove(t *testing.T) {
 	r := newRig(3)
-	r.cfg = DefaultLogConfig()
+	r.cfg = logconfig.Default()
 	r.cfg.SegmentBytes, r.cfg.FileDeleteDelayMs = 2000, 0
 	dir := t.TempDir()
 	if err := r.openDirs(vfs.OS{}, dir+"/a", dir+"/b"); err != nil {
@@ -623,7 +625,7 @@ func TestSlicesOutliveAMove(t *testing.T) {
 
 // TestMoveBesideAll moves logs to and fro while they are appended to, read, truncated, cleaned and swept.
 func TestMoveBesideAll(t *testing.T) {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes, cfg.RetentionBytes, cfg.FileDeleteDelayMs = 20_000, 200_000, 0
 	m, err := Open(Options{
 		thresholds: tinyThresholds(1),
@@ -790,7 +792,7 @@ func TestPreferredDirectory(t *testing.T) {
 	}
 	create := func(n int32, want string) *Log {
 		t.Helper()
-		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: n}, TopicID{1}, DefaultLogConfig())
+		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: n}, TopicID{1}, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

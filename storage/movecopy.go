@@ -11,6 +11,10 @@ import (
 	"path"
 	"slices"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/producers"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -109,7 +113,7 @@ func (mv *Move) drop(segs []*segment, truncatedTo int64) (stale bool, err error)
 	mv.announced = mv.announced && !stale
 	for off := range mv.snapshots {
 		if truncatedTo != math.MaxInt64 && off >= truncatedTo {
-			if err := mv.removeFile(fileName(off, snapshotSuffix)); err != nil {
+			if err := mv.removeFile(format.FileName(off, format.SnapshotSuffix)); err != nil {
 				return stale, err
 			}
 			delete(mv.snapshots, off)
@@ -124,8 +128,8 @@ func (mv *Move) remove(c *copiedSegment) error {
 	}
 	c.made.retire()
 	mv.size.Add(-c.bytes)
-	for _, suffix := range []string{logSuffix, offsetsSuffix, timesSuffix, txnSuffix} {
-		if err := mv.removeFile(fileName(c.made.base, suffix)); err != nil {
+	for _, suffix := range []string{format.LogSuffix, format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix} {
+		if err := mv.removeFile(format.FileName(c.made.base, suffix)); err != nil {
 			return err
 		}
 	}
@@ -150,7 +154,7 @@ func (mv *Move) pass(ctx context.Context) (left int64, err error) {
 		return 0, err
 	}
 	err = mv.copyAll(s, func(n int) error { return mv.pace(ctx, n) })
-	if errors.Is(err, errGone) || mv.wasTruncated(err) {
+	if errors.Is(err, logfile.ErrGone) || mv.wasTruncated(err) {
 		return math.MaxInt64, ctx.Err() // the log is another by now
 	}
 	if err == nil {
@@ -236,7 +240,7 @@ func (mv *Move) copyAll(s moveSample, pace func(n int) error) error {
 func (mv *Move) newCopy(from *segment) (*copiedSegment, error) {
 	made := newSegment(mv.made, from.base)
 	made.created, made.age = from.created, from.age
-	f, err := mv.to.fs.Create(made.name(logSuffix))
+	f, err := mv.to.fs.Create(made.name(format.LogSuffix))
 	if err != nil {
 		return nil, target(err)
 	}
@@ -253,7 +257,7 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 	if err != nil {
 		return mv.source(err)
 	}
-	defer h.release()
+	defer h.Release()
 	if mv.buf == nil {
 		mv.buf = make([]byte, moveChunk) // not before: thousands of moves may wait for their turn
 	}
@@ -265,22 +269,22 @@ func (mv *Move) copySegment(c *copiedSegment, size int64, pace func(n int) error
 		if err := mv.log.dir.err(); err != nil {
 			return err
 		}
-		if err := readFull(h.file, mv.buf[:n], c.bytes); errors.Is(err, io.ErrUnexpectedEOF) {
+		if err := vfs.ReadFull(h.File, mv.buf[:n], c.bytes); errors.Is(err, io.ErrUnexpectedEOF) {
 			return &shortSegment{c.from, size}
 		} else if err != nil {
 			return mv.source(err)
 		}
-		if mv.to.space.exhausted() {
+		if mv.to.space.Exhausted() {
 			return target(errDiskTooFull)
 		}
-		if err := writeFull(c.file, mv.buf[:n], c.bytes); err != nil {
+		if err := vfs.WriteFull(c.file, mv.buf[:n], c.bytes); err != nil {
 			return target(err)
 		}
 		c.bytes += int64(n)
 		c.dirty = true
 		mv.size.Add(int64(n))
 		mv.m.movedBytes.Add(int64(n))
-		mv.end.Store(max(mv.end.Load(), c.from.base+c.from.offsets.estimate(byValue, c.bytes).rel))
+		mv.end.Store(max(mv.end.Load(), c.from.base+c.from.offsets.Estimate(index.ByValue, c.bytes).Rel))
 	}
 	return nil
 }
@@ -292,7 +296,7 @@ type shortSegment struct {
 }
 
 func (e *shortSegment) Error() string {
-	return fmt.Sprintf("%s is shorter than %d bytes", e.seg.name(logSuffix), e.size)
+	return fmt.Sprintf("%s is shorter than %d bytes", e.seg.name(format.LogSuffix), e.size)
 }
 
 // judgeShort takes the log's directory offline for a segment that is short without reason.
@@ -306,7 +310,7 @@ func (mv *Move) judgeShort(err error) error {
 // source judges an error of the log that is moved.
 func (mv *Move) source(err error) error {
 	switch {
-	case errors.Is(err, errGone):
+	case errors.Is(err, logfile.ErrGone):
 		return err
 	case mv.log.removed.Load():
 		return errSuperseded
@@ -351,9 +355,9 @@ func (mv *Move) copyIndexes(c *copiedSegment, segs []*segment, i int) error {
 	if err != nil {
 		return mv.source(err)
 	}
-	made.txns.startEmpty()
+	made.txns.StartEmpty()
 	for _, e := range aborted {
-		if err := made.txns.append(e); err != nil {
+		if err := made.txns.Append(e); err != nil {
 			return err
 		}
 	}
@@ -372,7 +376,7 @@ func (mv *Move) copySnapshots() error {
 	}
 	for off := range mv.snapshots {
 		if !there[off] {
-			if err := mv.removeFile(fileName(off, snapshotSuffix)); err != nil {
+			if err := mv.removeFile(format.FileName(off, format.SnapshotSuffix)); err != nil {
 				return err
 			}
 			delete(mv.snapshots, off)
@@ -406,8 +410,8 @@ func (mv *Move) listSnapshots() (map[int64]bool, error) {
 	}
 	there, segs := map[int64]bool{}, mv.segments()
 	for _, in := range infos {
-		off, suffix, _ := parseFileName(in.Name)
-		if i := floorSegment(segs, off); suffix == snapshotSuffix && i >= 0 && segs[i].base == off {
+		off, suffix, _ := format.ParseFileName(in.Name)
+		if i := floorSegment(segs, off); suffix == format.SnapshotSuffix && i >= 0 && segs[i].base == off {
 			there[off] = true
 		}
 	}
@@ -416,13 +420,13 @@ func (mv *Move) listSnapshots() (map[int64]bool, error) {
 
 // readSnapshot reads a snapshot of the log. One that is not there, or being written, is nil.
 func (mv *Move) readSnapshot(off int64) ([]byte, error) {
-	data, err := readFile(mv.log.fs, path.Join(mv.log.path, fileName(off, snapshotSuffix)), 1<<31)
+	data, err := format.ReadFile(mv.log.fs, path.Join(mv.log.path, format.FileName(off, format.SnapshotSuffix)), 1<<31)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
 		return nil, mv.source(err)
-	case newProducers().restore("", data) != nil:
+	case producers.New().Restore("", data) != nil:
 		data = nil
 	}
 	return data, nil
@@ -447,19 +451,19 @@ func (mv *Move) ready() error {
 			return err
 		}
 		if id != (TopicID{}) {
-			if err := target(syncPath(n.fs, path.Join(n.path, partitionMetaFile))); err != nil {
+			if err := target(vfs.SyncPath(n.fs, path.Join(n.path, format.PartitionMetaFile))); err != nil {
 				return err
 			}
 		}
-		if err := target(writeMark(n.fs, path.Join(n.path, movedFromFile), mv.log.dir.id)); err != nil {
+		if err := target(writeMark(n.fs, path.Join(n.path, format.MovedFromFile), mv.log.dir.id)); err != nil {
 			return err
 		}
 		// What the move that brought the log here left must not speak against it, should this one fail.
-		if err := n.fs.Remove(path.Join(mv.log.path, movedFromFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := n.fs.Remove(path.Join(mv.log.path, format.MovedFromFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return mv.source(err)
 		}
 		mv.marking = true
-		if err := writeMark(n.fs, path.Join(mv.log.path, movedToFile), mv.to.id); vfs.NoSpace(err) {
+		if err := writeMark(n.fs, path.Join(mv.log.path, format.MovedToFile), mv.to.id); vfs.NoSpace(err) {
 			return err // a log may well be moved because its disk is full
 		} else if err != nil {
 			return mv.source(err)
@@ -498,7 +502,7 @@ func (mv *Move) announce(s moveSample) error {
 	}
 	d.incoming[n.tp] = n
 	d.ckptMu.Unlock()
-	for _, file := range []string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile} {
+	for _, file := range []string{format.RecoveryPointFile, format.LogStartFile, format.HighWatermarkFile, format.CleanerFile} {
 		if err := mv.m.checkpoint(d, file); err != nil {
 			return err
 		}
@@ -529,7 +533,7 @@ func (mv *Move) syncCopy() error {
 	if mv.epochs != nil && slices.Equal(entries, mv.epochs) {
 		return nil
 	}
-	if err := writeFileAtomic(mv.made.fs, path.Join(mv.made.path, epochFile), formatEpochs(entries)); err != nil {
+	if err := vfs.WriteFileAtomic(mv.made.fs, path.Join(mv.made.path, format.EpochFile), format.EncodeEpochs(entries)); err != nil {
 		return target(err)
 	}
 	mv.epochs = append([]EpochStart{}, entries...)

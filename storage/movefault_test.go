@@ -10,7 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // again is a broker that starts from what a kill leaves of another's files.
@@ -167,7 +170,7 @@ func TestMoveInterruptedByStop(t *testing.T) {
 // TestMoveOfCorruptLog: what is corrupt in a log fails its move, and not the directory.
 func TestMoveOfCorruptLog(t *testing.T) {
 	r := newRig(3)
-	r.cfg = DefaultLogConfig()
+	r.cfg = logconfig.Default()
 	r.cfg.SegmentBytes = 2000
 	dir := t.TempDir()
 	must(t, r.openDirs(vfs.OS{}, dir+"/a", dir+"/b"))
@@ -175,13 +178,13 @@ func TestMoveOfCorruptLog(t *testing.T) {
 		must(t, r.append())
 	}
 	must(t, r.m.Close(t.Context()))
-	first := dir + "/a/" + rigPartition.String() + "/" + fileName(0, "")
-	data, err := os.ReadFile(first + logSuffix)
+	first := dir + "/a/" + rigPartition.String() + "/" + format.FileName(0, "")
+	data, err := os.ReadFile(first + format.LogSuffix)
 	must(t, err)
 	for i := 200; i < len(data); i++ {
 		data[i] = 0xff
 	}
-	must(t, os.WriteFile(first+logSuffix, data, 0o600), os.WriteFile(first+offsetsSuffix, []byte("no index"+"no"), 0o600))
+	must(t, os.WriteFile(first+format.LogSuffix, data, 0o600), os.WriteFile(first+format.OffsetsSuffix, []byte("no index"+"no"), 0o600))
 	must(t, r.openDirs(vfs.OS{}, dir+"/a", dir+"/b"))
 	mv, err := r.m.BeginMove(r.l, dir+"/b")
 	must(t, err)
@@ -197,7 +200,7 @@ func TestMoveThatWaitsIsSmall(t *testing.T) {
 	must(t, r.open())
 	var mv *Move
 	var err error
-	if grown := allocated(func() { mv, err = r.m.BeginMove(r.l, r.other()) }); grown > 64<<10 {
+	if grown := testutil.AllocatedBytes(func() { mv, err = r.m.BeginMove(r.l, r.other()) }); grown > 64<<10 {
 		t.Errorf("a move that has not begun to copy takes %d bytes", grown)
 	}
 	must(t, err, mv.Abandon())

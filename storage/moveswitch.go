@@ -5,6 +5,11 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/producers"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const (
@@ -57,7 +62,7 @@ func (mv *Move) catchUp() error {
 		return ErrBehind
 	}
 	if err := mv.copyAll(s, func(int) error { return nil }); err != nil {
-		if errors.Is(err, errGone) {
+		if errors.Is(err, logfile.ErrGone) {
 			return ErrBehind
 		}
 		return mv.judgeShort(err)
@@ -82,7 +87,7 @@ func (mv *Move) catchUp() error {
 	}
 	if start := mv.log.start.Load(); mv.made.start.Swap(start) < start {
 		// DeleteRecords came after announce, and only the old directory has saved its log start.
-		if err := mv.m.checkpoint(mv.to, logStartFile); err != nil {
+		if err := mv.m.checkpoint(mv.to, format.LogStartFile); err != nil {
 			mv.announced = false
 			return err
 		}
@@ -131,7 +136,7 @@ func (mv *Move) handOver() error {
 func (mv *Move) rename() error {
 	n := mv.made
 	home := path.Join(mv.to.path, n.tp.String())
-	if err := renameDurably(n.fs, n.path, home); err != nil {
+	if err := vfs.RenameDurably(n.fs, n.path, home); err != nil {
 		err = mv.to.fail(err)
 		if merr := mv.unmark(); merr != nil {
 			return merr
@@ -159,7 +164,7 @@ func (mv *Move) retireOld() {
 	l.removed.Store(true)
 	mv.made.producers = l.producers
 	mv.made.publishProducers()
-	l.producers = newProducers()
+	l.producers = producers.New()
 	l.shutLocked()
 }
 
@@ -176,7 +181,7 @@ func (mv *Move) publish() {
 	m.mu.Unlock()
 	mv.dismiss()
 	n.nudge(n)
-	mv.old = m.outName(l, deleteDirSuffix, seq)
+	mv.old = m.outName(l, format.DeleteDirSuffix, seq)
 }
 
 // Finish takes the old log's directory away, after Switch. An error has taken a directory offline; the log is in its new
@@ -192,7 +197,7 @@ func (mv *Move) Finish() error {
 
 func (mv *Move) clearOld() error {
 	l, m := mv.log, mv.m
-	if err := renameDurably(l.fs, l.path, mv.old); err != nil {
+	if err := vfs.RenameDurably(l.fs, l.path, mv.old); err != nil {
 		return l.dir.fail(err)
 	}
 	m.removeLater(l.dir, mv.old, m.opts.Now().Add(time.Duration(mv.made.Config().FileDeleteDelayMs)*time.Millisecond))
@@ -208,7 +213,7 @@ func (mv *Move) removeMovedFrom() error {
 	if n.alive() != nil {
 		return nil
 	}
-	if err := removeDurably(n.fs, path.Join(n.path, movedFromFile)); err != nil {
+	if err := vfs.RemoveDurably(n.fs, path.Join(n.path, format.MovedFromFile)); err != nil {
 		return n.dir.fail(err)
 	}
 	return nil

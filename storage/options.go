@@ -6,6 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -26,7 +27,7 @@ type Options struct {
 	Replaced    bool
 	BrokerEpoch int64 // goes into the clean-shutdown marker; see Manager.SetBrokerEpoch
 
-	// Defaults configures logs found on disk until SetConfig or CreateLogIn names theirs. Zero: DefaultLogConfig
+	// Defaults configures logs found on disk until SetConfig or CreateLogIn names theirs. Zero: logconfig.Default
 	// without a cleanup policy, because only the topic knows which records may go.
 	Defaults LogConfig
 
@@ -66,7 +67,7 @@ func (o *Options) setDefaults() {
 		o.Now = time.Now
 	}
 	if o.Defaults == (LogConfig{}) {
-		o.Defaults = DefaultLogConfig()
+		o.Defaults = logconfig.Default()
 		o.Defaults.Delete, o.Defaults.Compact = false, false
 	}
 	if o.thresholds == (thresholds{}) {

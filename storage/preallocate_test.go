@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 const preallocatedBytes = 256 << 10
 
 func preallocatedConfig() LogConfig {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.Preallocate, cfg.SegmentBytes = true, preallocatedBytes
 	return cfg
 }
@@ -28,7 +30,7 @@ func logSizes(t *testing.T, fsys vfs.FS, dir string) map[string]int64 {
 	}
 	sizes := map[string]int64{}
 	for _, in := range infos {
-		if suffix := filepath.Ext(in.Name); suffix == logSuffix || suffix == nextSuffix {
+		if suffix := filepath.Ext(in.Name); suffix == format.LogSuffix || suffix == format.NextSuffix {
 			sizes[in.Name] = in.Size
 		}
 	}
@@ -72,12 +74,12 @@ func TestPreallocate(t *testing.T) {
 			}
 			m, l, _ := open()
 			for _, of := range []string{"/used-0", "/unused-0"} {
-				if got := logSizes(t, fsys, dir+of)[fileName(0, logSuffix)]; got != preallocatedBytes {
+				if got := logSizes(t, fsys, dir+of)[format.FileName(0, format.LogSuffix)]; got != preallocatedBytes {
 					t.Errorf("%s begins with %d bytes", of, got)
 				}
 			}
 			if name == "disk" {
-				reserved(t, filepath.Join(dir, "used-0", fileName(0, logSuffix)))
+				reserved(t, filepath.Join(dir, "used-0", format.FileName(0, format.LogSuffix)))
 			}
 			appendValues(t, l, 30, 10_000)
 			m.AwaitIdle()
@@ -86,20 +88,20 @@ func TestPreallocate(t *testing.T) {
 			}
 			segs := *l.segs.Load()
 			sizes := logSizes(t, fsys, dir+"/used-0")
-			if got := sizes[fileName(0, logSuffix)]; got != segs[0].size.Load() {
+			if got := sizes[format.FileName(0, format.LogSuffix)]; got != segs[0].size.Load() {
 				t.Errorf("the sealed segment has %d bytes, %d were appended", got, segs[0].size.Load())
 			}
-			if got := sizes[fileName(segs[1].base, logSuffix)]; got != preallocatedBytes {
+			if got := sizes[format.FileName(segs[1].base, format.LogSuffix)]; got != preallocatedBytes {
 				t.Errorf("the active segment has %d bytes", got)
 			}
 			base, size, end := segs[1].base, segs[1].size.Load(), l.LogEndOffset()
 			if err := m.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if got := logSizes(t, fsys, dir+"/used-0"); len(got) != 2 || got[fileName(base, logSuffix)] != size {
+			if got := logSizes(t, fsys, dir+"/used-0"); len(got) != 2 || got[format.FileName(base, format.LogSuffix)] != size {
 				t.Errorf("after the close %v, the active segment had %d bytes", got, size)
 			}
-			if got := logSizes(t, fsys, dir+"/unused-0"); len(got) != 1 || got[fileName(0, logSuffix)] != 0 {
+			if got := logSizes(t, fsys, dir+"/unused-0"); len(got) != 1 || got[format.FileName(0, format.LogSuffix)] != 0 {
 				t.Errorf("of an unused log %v", got)
 			}
 

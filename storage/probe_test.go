@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -21,7 +22,7 @@ func TestAFailedProbeLeavesTheDirectoryOnline(t *testing.T) {
 				return &vfs.Fault{Err: syscall.EIO}
 			}
 			return nil
-		}), "/d", DefaultLogConfig(), CleanerConfig{})
+		}), "/d", logconfig.Default(), CleanerConfig{})
 		if err := m.Probe("/d"); !errors.Is(err, syscall.EIO) {
 			t.Errorf("%s: got %v", kind, err)
 		}
@@ -33,7 +34,7 @@ func TestAFailedProbeLeavesTheDirectoryOnline(t *testing.T) {
 }
 
 func TestDeletingASegmentIsProgress(t *testing.T) {
-	m, l := openCompact(t, vfs.NewMem(), "/d", DefaultLogConfig(), CleanerConfig{})
+	m, l := openCompact(t, vfs.NewMem(), "/d", logconfig.Default(), CleanerConfig{})
 	appendKeyed(t, l, []byte("k"), []byte("v"))
 	before := m.Progress("/d")
 	if err := l.TruncateFullyAndStartAt(10); err != nil || m.Progress("/d") <= before {
@@ -42,7 +43,7 @@ func TestDeletingASegmentIsProgress(t *testing.T) {
 }
 
 func TestAnUnknownDirectoryNeverHangs(t *testing.T) {
-	m, _ := openCompact(t, vfs.NewMem(), "/d", DefaultLogConfig(), CleanerConfig{})
+	m, _ := openCompact(t, vfs.NewMem(), "/d", logconfig.Default(), CleanerConfig{})
 	if err := m.Probe("/other"); !errors.Is(err, kerr.LogDirNotFound) || m.Progress("/other") != 0 {
 		t.Errorf("got %v, and the progress %d", err, m.Progress("/other"))
 	}

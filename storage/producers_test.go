@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -20,7 +21,7 @@ func TestProducersTakeLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = m.Close(t.Context()) })
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func inUse() int64 {
 // TestProducersExpireBySilence: what counts is how long nothing came of a producer, not what timestamps it writes.
 func TestProducersExpireBySilence(t *testing.T) {
 	const day = 24 * time.Hour
-	_, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
+	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	now := time.Now()
 	write := func(seq int32, ts time.Time) AppendResult {
 		t.Helper()
@@ -88,7 +89,7 @@ func TestProducersExpireBySilence(t *testing.T) {
 }
 
 func TestProducersAreCountedDuringAnAppend(t *testing.T) {
-	_, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
+	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	b := protocol.AppendBatch(nil, protocol.BatchParams{Producer: &protocol.Producer{ID: 7}}, []protocol.Record{{Value: []byte("v")}})
 	if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9, Now: time.Now()}); err != nil {
 		t.Fatal(err)
@@ -103,7 +104,7 @@ func TestProducersAreCountedDuringAnAppend(t *testing.T) {
 // A write may wait for a slow coordinator for longer than a short producer.id.expiration.ms. Its guard has to last, because
 // clients do not recover from INVALID_TXN_STATE.
 func TestGuardOutlastsAShortExpiration(t *testing.T) {
-	_, l := openCompact(t, vfs.NewMem(), "d", DefaultLogConfig(), CleanerConfig{})
+	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	guard := l.StartVerification(7, 0, 0, true)
 	l.expireProducers(time.Now().Add(time.Minute), time.Second.Milliseconds())
 	if err := l.CheckTransactional(7, 0, guard, true); err != nil {
@@ -121,14 +122,15 @@ type testGate struct {
 }
 
 func (g *testGate) AdmitsProducer(TopicPartition) bool { return !g.closed }
-func (g *testGate) NoteProducers(added int)            { g.noted += added }
+
+func (g *testGate) NoteProducers(added int) { g.noted += added }
 
 func TestClosedGateRejectsOnlyNewProducersOfClients(t *testing.T) {
 	gate, now := &testGate{}, time.Now()
 	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }, ProducerGate: gate})
 	must(t, err)
 	t.Cleanup(func() { _ = m.Close(t.Context()) })
-	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, logconfig.Default())
 	must(t, err)
 	batch := func(offset int64, p *protocol.Producer) []byte {
 		params := protocol.BatchParams{BaseOffset: offset, BaseTimestamp: now.UnixMilli(), Producer: p}
@@ -177,7 +179,7 @@ func TestExpiredProducersDoNotReturnAtTheNextStart(t *testing.T) {
 				return m
 			}
 			m := open()
-			must(t, second(m.CreateLog(tp, TopicID{1}, DefaultLogConfig())))
+			must(t, second(m.CreateLog(tp, TopicID{1}, logconfig.Default())))
 			produce := func(id int64) AppendResult {
 				params := protocol.BatchParams{BaseTimestamp: now.UnixMilli(), Producer: &protocol.Producer{ID: id}}
 				result, err := m.Logs()[0].AppendAsLeader(protocol.AppendBatch(nil, params, []protocol.Record{{}}), AppendOptions{Version: 9})

@@ -7,6 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // Read returns batches, starting with the one that holds offset. It returns at most maxBytes, but
@@ -52,7 +55,7 @@ func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo 
 			return Slice{Start: offset, UpTo: offset, More: true}, nil
 		}
 		s, err := l.readOnce(offset, maxBytes, upTo, minOneBatch)
-		if errors.Is(err, errGone) {
+		if errors.Is(err, logfile.ErrGone) {
 			if err := l.stillThere(); err != nil {
 				return Slice{}, err
 			}
@@ -73,7 +76,7 @@ func (l *Log) readFrom(first func(*Log) int64, offset int64, maxBytes int, upTo 
 
 // readError tells corrupt records from a failing disk. Clients get only the code, so the log has to name the place.
 func (l *Log) readError(err error) error {
-	if !isCorrupt(err) {
+	if !format.IsCorrupt(err) {
 		return l.dir.failOpen(err)
 	}
 	l.log.Error().Err(err).Stringer("log", l.tp).Msg("cannot read a damaged segment")
@@ -110,11 +113,11 @@ func (l *Log) readSegment(segs []*segment, i int, offset int64, maxBytes int, up
 	}
 	s, err := l.sliceOf(h, segs, i, offset, maxBytes, upTo, minOneBatch)
 	if err != nil || s.Len == 0 {
-		h.release()
+		h.Release()
 		return s, err
 	}
 	s.h, s.end, s.log, s.segs = h, s.Off+int64(s.Len), l, segs
-	h.limitToSlice(s.end)
+	h.LimitToSlice(s.end)
 	seg.touch()
 	return s, nil
 }
@@ -122,12 +125,12 @@ func (l *Log) readSegment(segs []*segment, i int, offset int64, maxBytes int, up
 // sliceOf works out which bytes of segment i to send. The caller holds the handle before the end of
 // the log is read. So a truncation either sees the handle and leaves the file alone, or is seen
 // here.
-func (l *Log) sliceOf(h *handle, segs []*segment, i int, offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
+func (l *Log) sliceOf(h *logfile.Handle, segs []*segment, i int, offset int64, maxBytes int, upTo int64, minOneBatch bool) (Slice, error) {
 	seg := segs[i]
 	v := l.view(seg, offset, upTo)
 	if v.limit < 0 {
 		if i+1 == len(segs) {
-			return Slice{}, errGone // not the active one any more, but last in our list: look again
+			return Slice{}, logfile.ErrGone // not the active one any more, but last in our list: look again
 		}
 		v.limit, v.segEnd = seg.size.Load(), segs[i+1].base
 	}
@@ -159,9 +162,9 @@ func (l *Log) sliceOf(h *handle, segs []*segment, i int, offset int64, maxBytes 
 }
 
 // limitSlice shortens a slice to maxBytes, at a batch boundary if the index knows one.
-func (s *segment) limitSlice(h *handle, out Slice, firstSize, maxBytes, limit int64, minOneBatch bool) (Slice, error) {
+func (s *segment) limitSlice(h *logfile.Handle, out Slice, firstSize, maxBytes, limit int64, minOneBatch bool) (Slice, error) {
 	if firstSize < 0 {
-		size, err := batchSize(h.file, out.Off, limit)
+		size, err := logfile.BatchSize(h.File, out.Off, limit)
 		if err != nil {
 			return Slice{}, err
 		}
@@ -175,16 +178,16 @@ func (s *segment) limitSlice(h *handle, out Slice, firstSize, maxBytes, limit in
 	}
 	out.Len = int(maxBytes)
 	end := out.Off + maxBytes
-	e, err := s.boundaryNear(h.file, out.Off, end, limit)
+	e, err := s.boundaryNear(h.File, out.Off, end, limit)
 	switch {
 	case err != nil:
 		return Slice{}, err
-	case e.value > end:
-		out.UpTo = min(out.UpTo, s.base+e.rel+1)
-	case e != noEntry:
+	case e.Value > end:
+		out.UpTo = min(out.UpTo, s.base+e.Rel+1)
+	case e != index.NoEntry:
 		// The entry's offset is the last of the batch at its position, so it bounds all batches
 		// before that.
-		out.Len, out.UpTo = int(e.value-out.Off), min(out.UpTo, s.base+e.rel)
+		out.Len, out.UpTo = int(e.Value-out.Off), min(out.UpTo, s.base+e.Rel)
 	}
 	return out, nil
 }

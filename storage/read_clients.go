@@ -5,12 +5,13 @@ import (
 	"sort"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // ReadForClients is Read with three more rules for compacted logs. They hide the empty batches that tell a log's copy where a leader epoch
 // begins and which sequence a producer has reached, so whoever builds a log uses Read.
 //
-//   - The slice has no placeholder of a leader epoch (see batchFilter). So the slice ends with its leader epoch, and begins after
+//   - The slice has no placeholder of a leader epoch (see cleaner.Filter). So the slice ends with its leader epoch, and begins after
 //     the placeholder.
 //   - The slice has a record at or above the offset, because KafkaJS and kafka-go advance only by records. So batches are skipped
 //     if they would make a slice without such a record.
@@ -155,10 +156,10 @@ func (s *Slice) headers(yield func(int, protocol.Batch) bool) {
 		}
 		return
 	}
-	r := newHeaderReader(s.h.file, s.Off+int64(s.Len))
-	defer r.free()
+	r := logfile.NewHeaderReader(s.h.File, s.Off+int64(s.Len))
+	defer r.Free()
 	for pos := s.Off; ; {
-		b, size, err := r.header(pos)
+		b, size, err := r.Header(pos)
 		if err != nil || !yield(int(pos-s.Off), b) {
 			return
 		}

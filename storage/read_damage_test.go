@@ -7,6 +7,9 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A read that returned nothing would make a consumer wait for ever, and a read of the next segment would skip records.
@@ -17,7 +20,7 @@ func TestDamagedBatchLengthIsAnError(t *testing.T) {
 		var logged strings.Builder
 		l.log = zerolog.New(&logged)
 		r.append(0, 0)
-		name, second := l.active.name(logSuffix), l.Size()
+		name, second := l.active.name(format.LogSuffix), l.Size()
 		for range tailMarks + 1 {
 			r.append(0, 0)
 		}
@@ -27,7 +30,7 @@ func TestDamagedBatchLengthIsAnError(t *testing.T) {
 		}
 		f, err := r.mem.Open(name)
 		must(t, err)
-		must(t, errors.Join(writeFull(f, []byte{1}, second+8), f.Close()))
+		must(t, errors.Join(vfs.WriteFull(f, []byte{1}, second+8), f.Close()))
 
 		s, err := l.Read(1, 1<<20, l.LogEndOffset(), true)
 		if s.Release(); !errors.Is(err, kerr.CorruptMessage) || !strings.Contains(logged.String(), name) || l.Err() != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -19,20 +21,20 @@ func TestDamagedBatchIsCutOnlyAfterACrash(t *testing.T) {
 	for _, c := range []struct{ crashed, noSnapshots, noCheckpoint bool }{{false, true, false}, {true, false, false}, {true, true, false}, {true, false, true}} {
 		r := committedRig(t)
 		must(t, r.m.Close(t.Context()))
-		f, err := r.mem.Open(r.l.active.name(logSuffix))
+		f, err := r.mem.Open(r.l.active.name(format.LogSuffix))
 		must(t, err)
 		first := make([]byte, 1)
-		must(t, readFull(f, first, protocol.BatchHeaderLen))
-		must(t, errors.Join(writeFull(f, []byte{^first[0]}, protocol.BatchHeaderLen), f.Close()))
+		must(t, vfs.ReadFull(f, first, protocol.BatchHeaderLen))
+		must(t, errors.Join(vfs.WriteFull(f, []byte{^first[0]}, protocol.BatchHeaderLen), f.Close()))
 		want := r.model.end
 		if c.crashed && (c.noSnapshots || c.noCheckpoint) {
 			want = r.l.active.base
 		}
 		if c.crashed {
-			must(t, r.mem.Remove("data/"+cleanShutdownFile))
+			must(t, r.mem.Remove("data/"+format.CleanShutdownFile))
 		}
 		if c.noCheckpoint {
-			must(t, r.mem.Remove("data/"+recoveryPointFile))
+			must(t, r.mem.Remove("data/"+format.RecoveryPointFile))
 		}
 		must(t, errors.Join(r.l.removeSnapshots(func(int64) bool { return c.noSnapshots }), r.open(r.mem)))
 		if end := r.l.LogEndOffset(); end != want {
@@ -45,17 +47,17 @@ func TestRecoveryKeepsWhatItCutsBelowTheRecoveryPoint(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		r := committedRig(t)
 		damaged := r.l.active
-		must(t, errors.Join(r.l.Flush(), r.m.checkpoint(r.l.dir, recoveryPointFile)))
+		must(t, errors.Join(r.l.Flush(), r.m.checkpoint(r.l.dir, format.RecoveryPointFile)))
 		for r.l.active == damaged {
 			must(t, r.append())
 		}
 		want, disk := damaged.size.Load()+r.l.active.size.Load(), r.mem.KillClone()
-		f, err := disk.Open(damaged.name(logSuffix))
+		f, err := disk.Open(damaged.name(format.LogSuffix))
 		must(t, err)
-		must(t, errors.Join(writeFull(f, []byte("damage"), protocol.BatchHeaderLen), f.Close()))
-		must(t, removeDurably(disk, r.l.active.name(snapshotSuffix))) // the roll was not flushed
+		must(t, errors.Join(vfs.WriteFull(f, []byte("damage"), protocol.BatchHeaderLen), f.Close()))
+		must(t, vfs.RemoveDurably(disk, r.l.active.name(format.SnapshotSuffix))) // the roll was not flushed
 		must(t, r.open(vfs.NewFaulty(disk, func(op vfs.Op) *vfs.Fault {
-			if full && op.Kind == vfs.OpWrite && strings.Contains(op.Name, strayDirSuffix) {
+			if full && op.Kind == vfs.OpWrite && strings.Contains(op.Name, format.StrayDirSuffix) {
 				return &vfs.Fault{Err: syscall.ENOSPC}
 			}
 			return nil
@@ -86,9 +88,9 @@ func TestRecoveryDestroysNoFlushedByte(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := committedRig(t)
 			disk, damaged := r.mem.KillClone(), (*r.l.segs.Load())[1]
-			f, err := disk.Open(damaged.name(logSuffix))
+			f, err := disk.Open(damaged.name(format.LogSuffix))
 			must(t, err)
-			must(t, errors.Join(writeFull(f, damage.bytes, damage.at), f.Close()))
+			must(t, errors.Join(vfs.WriteFull(f, damage.bytes, damage.at), f.Close()))
 			had := countRecordBytes(t, disk, "data")
 			must(t, r.open(disk))
 			if kept := countRecordBytes(t, disk, "data"); kept != had {
@@ -109,9 +111,9 @@ func TestWrongOffsetAtTheEndOfASegmentDestroysNothing(t *testing.T) {
 		disk, segs := r.mem.KillClone(), *r.l.segs.Load()
 		pos, want, err := r.l.truncationPoint(segs[1], segs[2].base-1)
 		must(t, err)
-		f, err := disk.Open(segs[1].name(logSuffix))
+		f, err := disk.Open(segs[1].name(format.LogSuffix))
 		must(t, err)
-		must(t, errors.Join(writeFull(f, []byte{1}, pos+at), f.Close()))
+		must(t, errors.Join(vfs.WriteFull(f, []byte{1}, pos+at), f.Close()))
 		had := countRecordBytes(t, disk, "data")
 		must(t, r.open(disk))
 		if kept, end := countRecordBytes(t, disk, "data"), r.l.LogEndOffset(); kept != had || end != want {
@@ -124,9 +126,9 @@ func TestWrongOffsetAtTheEndOfASegmentDestroysNothing(t *testing.T) {
 func TestInterruptedRecoveryLeavesNoGap(t *testing.T) {
 	r := committedRig(t)
 	disk, damaged := r.mem.KillClone(), (*r.l.segs.Load())[1]
-	f, err := disk.Open(damaged.name(logSuffix))
+	f, err := disk.Open(damaged.name(format.LogSuffix))
 	must(t, err)
-	must(t, errors.Join(writeFull(f, []byte("no batch header is here"), 0), f.Close()))
+	must(t, errors.Join(vfs.WriteFull(f, []byte("no batch header is here"), 0), f.Close()))
 	var killed []*vfs.Mem
 	must(t, r.open(vfs.NewFaulty(disk, func(vfs.Op) *vfs.Fault {
 		killed = append(killed, disk.KillClone())
@@ -152,11 +154,11 @@ func TestDamageAtTheEndOfAClosedLogUndoesNoPurge(t *testing.T) {
 
 func TestStrayLeavesOutPadding(t *testing.T) {
 	r := committedRig(t)
-	must(t, errors.Join(r.l.Flush(), r.m.checkpoint(r.l.dir, recoveryPointFile)))
+	must(t, errors.Join(r.l.Flush(), r.m.checkpoint(r.l.dir, format.RecoveryPointFile)))
 	disk, size := r.mem.KillClone(), r.l.active.size.Load()
-	f, err := disk.Open(r.l.active.name(logSuffix))
+	f, err := disk.Open(r.l.active.name(format.LogSuffix))
 	must(t, err)
-	must(t, errors.Join(writeFull(f, []byte("no batch header is here"), 0), writeFull(f, make([]byte, 3*scanChunk), size), f.Close(), r.open(disk)))
+	must(t, errors.Join(vfs.WriteFull(f, []byte("no batch header is here"), 0), vfs.WriteFull(f, make([]byte, 3*logfile.ScanChunk), size), f.Close(), r.open(disk)))
 	r.m.countStrays(r.l.dir, r.now)
 	if kept := r.l.dir.strayCount.usage().Bytes; kept == 0 || kept > size {
 		t.Errorf("the stray has %d bytes, and the records had %d", kept, size)
@@ -171,8 +173,8 @@ func countRecordBytes(t *testing.T, disk vfs.FS, dir string) (n int) {
 	for _, e := range entries {
 		if name := path.Join(dir, e.Name); e.Dir {
 			n += countRecordBytes(t, disk, name)
-		} else if ext := path.Ext(name); ext == logSuffix || ext == damagedSuffix {
-			data, err := readFile(disk, name, smallFileLimit)
+		} else if ext := path.Ext(name); ext == format.LogSuffix || ext == damagedSuffix {
+			data, err := format.ReadFile(disk, name, format.SmallFileLimit)
 			must(t, err)
 			n += len(data) - bytes.Count(data, []byte{0})
 		}
@@ -191,8 +193,8 @@ func wantWholeBatchesInStrays(t *testing.T, disk vfs.FS) {
 		for _, in := range slices.DeleteFunc(files, func(f vfs.Info) bool { return !holdsRecords(f) }) {
 			f, err := disk.Open(path.Join("data", stray.Name, in.Name))
 			must(t, err)
-			base, _, _ := parseFileName(in.Name)
-			_, err = scanBatches(f, 0, in.Size, func(b protocol.Batch, _ int64) error {
+			base, _, _ := format.ParseFileName(in.Name)
+			_, err = logfile.ScanBatches(f, 0, in.Size, func(b protocol.Batch, _ int64) error {
 				if !b.ValidCRC() || b.BaseOffset() < base {
 					t.Errorf("%s has a wrong batch at offset %d", in.Name, b.BaseOffset())
 				}
@@ -212,49 +214,10 @@ func TestClosedLogIsNotSearchedForDamageAfterAMove(t *testing.T) {
 		must(t, r.append())
 	}
 	must(t, r.m.Close(t.Context()))
-	f, err := r.mem.Open(r.l.active.name(logSuffix))
+	f, err := r.mem.Open(r.l.active.name(format.LogSuffix))
 	must(t, err)
-	must(t, errors.Join(writeFull(f, make([]byte, 200), 0), f.Close(), r.mem.Remove("data/"+recoveryPointFile), r.open(r.mem)))
+	must(t, errors.Join(vfs.WriteFull(f, make([]byte, 200), 0), f.Close(), r.mem.Remove("data/"+format.RecoveryPointFile), r.open(r.mem)))
 	if end := r.l.LogEndOffset(); end != r.model.end {
 		t.Errorf("the log ends at %d, want %d", end, r.model.end)
 	}
-}
-
-// A record without headers ends with a zero, which is no padding.
-func TestIntactRestKeepsTheLastBatchBehindFurtherDamage(t *testing.T) {
-	var data []byte
-	for offset := int64(0); offset < 18; offset += 3 {
-		if offset%6 == 0 {
-			data = append(data, make([]byte, 100)...)
-		}
-		data = protocol.AppendBatch(data, protocol.BatchParams{BaseOffset: offset}, three())
-	}
-	file, err := vfs.NewMem().Create("segment")
-	must(t, err)
-	must(t, writeFull(file, slices.Concat(data, make([]byte, 500)), 0))
-	if rest, err := findIntactRest(file, 0, int64(len(data))+500, 0); err != nil || rest != (intactRest{100, int64(len(data)), 0}) {
-		t.Errorf("%+v of %d bytes: %v", rest, len(data), err)
-	}
-}
-
-// FuzzFindIntactRest puts any bytes in front of a whole batch.
-func FuzzFindIntactRest(f *testing.F) {
-	batch := protocol.AppendBatch(nil, protocol.BatchParams{}, three())
-	f.Add([]byte{}, uint32(0))
-	f.Add(batch[:len(batch)-1], uint32(0))
-	f.Add(batch[1:], uint32(headerWindow-len(batch)-10))
-	f.Fuzz(func(t *testing.T, damage []byte, zeros uint32) {
-		data := slices.Concat(make([]byte, zeros%(2*headerWindow)), damage, batch)
-		file, err := vfs.NewMem().Create("segment")
-		must(t, err)
-		must(t, writeFull(file, data, 0))
-		rest, err := findIntactRest(file, 0, int64(len(data)), 0)
-		must(t, err)
-		if b, _, err := protocol.NextBatch(data[rest.pos:rest.limit]); rest.pos < rest.limit && (err != nil || !b.ValidCRC()) {
-			t.Errorf("no whole batch is at %d of %d: %v", rest.pos, len(data), err)
-		}
-		if len(damage) == 0 && rest.pos == rest.limit || len(bytes.Trim(data[rest.limit:], "\x00")) > 0 {
-			t.Errorf("the search has lost bytes: %+v of %d", rest, len(data))
-		}
-	})
 }

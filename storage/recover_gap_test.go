@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -52,7 +53,7 @@ func TestLogFromElsewhereIsCutAtAGap(t *testing.T) {
 				segs := *r.l.segs.Load()
 				emptied, last := segs[len(segs)-2], segs[len(segs)-1]
 				disk, left := r.mem.KillClone(), last.size.Load()-tornOff
-				must(t, errors.Join(cutSegment(disk, emptied, 0), cutSegment(disk, last, left), disk.Remove(last.name(snapshotSuffix))))
+				must(t, errors.Join(cutSegment(disk, emptied, 0), cutSegment(disk, last, left), disk.Remove(last.name(format.SnapshotSuffix))))
 				must(t, bringBack(r, disk))
 				if end := r.l.LogEndOffset(); end != emptied.base {
 					t.Errorf("the log ends at %d, and has lost the records from %d to %d", end, emptied.base, last.base)
@@ -88,7 +89,7 @@ func TestLogFromElsewhereForgetsALostAbort(t *testing.T) {
 }
 
 func cutSegment(disk vfs.FS, s *segment, size int64) error {
-	f, err := disk.Open(s.name(logSuffix))
+	f, err := disk.Open(s.name(format.LogSuffix))
 	if err != nil {
 		return err
 	}

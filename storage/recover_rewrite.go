@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -60,7 +62,7 @@ func (r *tailRewriter) Write(p []byte) (int, error) {
 	if err := r.log.checkSpaceForCopy(int64(len(p))); err != nil {
 		return 0, err
 	}
-	if err := writeFull(r.file, p, r.pos); err != nil {
+	if err := vfs.WriteFull(r.file, p, r.pos); err != nil {
 		return 0, err
 	}
 	r.pos += int64(len(p))
@@ -73,7 +75,7 @@ func (r *tailRewriter) finish() error {
 		return nil
 	}
 	err := r.out.Flush()
-	if lacksSpace(err) {
+	if space.Lacking(err) {
 		r.log.log.Warn().Err(err).Stringer("log", r.log.tp).
 			Msg("recovery has no space to write the log's tail again; after a failed fsync, the disk may lack the newest records")
 		return nil
@@ -83,7 +85,7 @@ func (r *tailRewriter) finish() error {
 
 // restoreLostID replaces the file of the topic id if only the page cache has the id. syncID writes in place, which is not enough for ext4.
 func (l *Log) restoreLostID() error {
-	name, text := path.Join(l.path, partitionMetaFile), formatPartitionMeta(l.ID())
+	name, text := path.Join(l.path, format.PartitionMetaFile), format.EncodePartitionMeta(l.ID())
 	f, err := l.fs.Open(name)
 	if err != nil {
 		return err
@@ -100,5 +102,5 @@ func (l *Log) restoreLostID() error {
 	if !disk.failed && bytes.Equal(onDisk, cached) {
 		return nil
 	}
-	return writeFileAtomic(l.fs, name, text)
+	return vfs.WriteFileAtomic(l.fs, name, text)
 }

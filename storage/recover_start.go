@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -21,7 +24,7 @@ func (l *Log) recoverFromSnapshot(segs []*segment, files []vfs.Info, st loadStat
 	start := l.startAtSnapshot(segs, files, st.recoveryPoint)
 	st.recoveryPoint = max(st.recoveryPoint, start.offset)
 	err := l.recover(segs, start, st)
-	if start.pos == 0 || err == nil || onlyIOError(err) != nil {
+	if start.pos == 0 || err == nil || logfile.OnlyIOError(err) != nil {
 		return err
 	}
 	l.warnOfUnusableSnapshot(start.offset, err)
@@ -51,8 +54,8 @@ func (l *Log) startOfSegment(segs []*segment, recoveryPoint int64) recoveryStart
 func (l *Log) startAtSnapshot(segs []*segment, files []vfs.Info, recoveryPoint int64) recoveryStart {
 	start := l.startOfSegment(segs, recoveryPoint)
 	for _, f := range slices.Backward(files) {
-		offset, suffix, _ := parseFileName(f.Name)
-		if recoveryPoint == 0 || suffix != snapshotSuffix || offset <= start.offset || !l.hasSnapshot(offset) {
+		offset, suffix, _ := format.ParseFileName(f.Name)
+		if recoveryPoint == 0 || suffix != format.SnapshotSuffix || offset <= start.offset || !l.hasSnapshot(offset) {
 			continue
 		}
 		i := floorSegment(segs, offset)
@@ -78,7 +81,7 @@ func (l *Log) unreadCopy(s *segment) *segment {
 	c := newSegment(l, s.base)
 	c.size.Store(s.size.Load())
 	c.created = s.created
-	c.txns.setLost(!s.txns.known())
+	c.txns.SetLost(!s.txns.Known())
 	return c
 }
 
@@ -87,7 +90,7 @@ func (l *Log) unreadCopy(s *segment) *segment {
 func (l *Log) wasSealed(s *segment, end int64) bool {
 	s = l.unreadCopy(s)
 	defer s.unload()
-	if s.loadBelow(wholeFile) != nil {
+	if s.loadBelow(index.WholeFile) != nil {
 		return false
 	}
 	pos, _, err := s.checkEnd(end)
@@ -99,15 +102,15 @@ func (s *segment) resumeAt(end int64) (int64, error) {
 	if err := s.loadBelow(end - s.base); err != nil {
 		return 0, err
 	}
-	if err := s.txns.truncateTo(end); err != nil {
+	if err := s.txns.TruncateTo(end); err != nil {
 		return 0, err
 	}
 	pos, reached, err := s.checkEnd(end)
 	if err == nil && reached != end {
-		err = &CorruptError{File: s.name(logSuffix), Pos: pos, Reason: fmt.Sprintf("no batch ends before offset %d", end)}
+		err = &CorruptError{File: s.name(format.LogSuffix), Pos: pos, Reason: fmt.Sprintf("no batch ends before offset %d", end)}
 	}
-	s.resetMaxTimestamp(s.times.newest())
-	s.sinceIndex, s.snapshotPos = pos-max(s.offsets.newest().value, 0), pos
+	s.resetMaxTimestamp(s.times.Newest())
+	s.sinceIndex, s.snapshotPos = pos-max(s.offsets.Newest().Value, 0), pos
 	return pos, err
 }
 
@@ -118,22 +121,22 @@ func (s *segment) checkEnd(end int64) (pos, reached int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	defer h.release()
-	r := newHeaderReader(h.file, s.size.Load())
-	defer r.free()
+	defer h.Release()
+	r := logfile.NewHeaderReader(h.File, s.size.Load())
+	defer r.Free()
 	if err := s.checkLastAbort(r); err != nil {
 		return 0, 0, err
 	}
 	if pos, err = s.checkLastEntries(r); err != nil {
 		return 0, 0, err
 	}
-	for reached = s.base; reached < end && pos < r.limit; {
-		b, size, err := r.header(pos)
+	for reached = s.base; reached < end && pos < r.Limit; {
+		b, size, err := r.Header(pos)
 		if err != nil {
 			return 0, 0, err
 		}
-		if b.MaxTimestamp() > s.times.newest().value {
-			return 0, 0, s.times.damaged("lacks the timestamp of offset %d", b.LastOffset())
+		if b.MaxTimestamp() > s.times.Newest().Value {
+			return 0, 0, s.times.Damaged("lacks the timestamp of offset %d", b.LastOffset())
 		}
 		pos, reached = pos+size, b.LastOffset()+1
 	}
@@ -141,15 +144,15 @@ func (s *segment) checkEnd(end int64) (pos, reached int64, err error) {
 }
 
 // checkLastAbort tells the last entry of the transaction index from one that a power cut has torn.
-func (s *segment) checkLastAbort(r *headerReader) error {
-	aborted, err := s.txns.all()
+func (s *segment) checkLastAbort(r *logfile.HeaderReader) error {
+	aborted, err := s.txns.All()
 	if err != nil || len(aborted) == 0 {
 		return err
 	}
 	last := aborted[len(aborted)-1]
-	b, _, err := s.batchWith(r, last.lastOffset)
-	if err == nil && (!b.IsControl() || b.ProducerID() != last.producerID) {
-		return &CorruptError{File: s.txns.path, Reason: fmt.Sprintf("offset %d is no marker of producer %d", last.lastOffset, last.producerID)}
+	b, _, err := s.batchWith(r, last.LastOffset)
+	if err == nil && (!b.IsControl() || b.ProducerID() != last.ProducerID) {
+		return &CorruptError{File: s.txns.Path, Reason: fmt.Sprintf("offset %d is no marker of producer %d", last.LastOffset, last.ProducerID)}
 	}
 	return err
 }

@@ -7,15 +7,18 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/producers"
 )
 
 // readEpochs reads the leader-epoch file. It says false if that is missing or corrupt.
 func (l *Log) readEpochs() bool {
-	name := path.Join(l.path, epochFile)
-	data, err := readFile(l.fs, name, smallFileLimit)
+	name := path.Join(l.path, format.EpochFile)
+	data, err := format.ReadFile(l.fs, name, format.SmallFileLimit)
 	if err == nil {
-		l.epochs.entries, err = parseEpochs(name, data)
+		l.epochs.entries, err = format.ParseEpochs(name, data)
 		l.epochs.inFile, l.epochs.same = len(l.epochs.entries), len(l.epochs.entries)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -37,14 +40,14 @@ func (l *Log) rebuildEpochs(segs []*segment) {
 		if err != nil {
 			return
 		}
-		err = eachHeader(h.file, 0, s.size.Load(), func(b protocol.Batch, _ int64) error {
+		err = logfile.EachHeader(h.File, 0, s.size.Load(), func(b protocol.Batch, _ int64) error {
 			if epoch := b.LeaderEpoch(); epoch > l.epochs.latest() {
 				l.epochs.assign(epoch, b.BaseOffset())
 			}
 			return nil
 		})
 		s.unload()
-		h.release()
+		h.Release()
 		if err != nil {
 			return
 		}
@@ -57,18 +60,18 @@ func (l *Log) rebuildProducers(end int64) error {
 	if err := l.replay(l.producers, end, nil); err != nil {
 		return err
 	}
-	l.producers.passWatermark(l.hw.Load())
+	l.producers.PassWatermark(l.hw.Load())
 	l.publishTxns()
 	return nil
 }
 
 // replay makes ps what the producers were at end. onAbort, if given, is told of every abort marker on the way.
-func (l *Log) replay(ps *producers, end int64, onAbort func(*segment, abortedTxn)) error {
+func (l *Log) replay(ps *producers.State, end int64, onAbort func(*segment, index.AbortedTxn)) error {
 	from, err := l.restoreSnapshot(ps, end)
 	if err != nil {
 		return err
 	}
-	ps.snapshotOffset, ps.seenFrom = from, end
+	ps.SnapshotOffset, ps.SeenFrom = from, end
 	if err := l.closeCompactedTxns(ps, from); err != nil {
 		return err
 	}
@@ -77,21 +80,21 @@ func (l *Log) replay(ps *producers, end int64, onAbort func(*segment, abortedTxn
 
 // closeCompactedTxns corrects a snapshot that was taken at an offset. The cleaner may since have removed the records of a transaction
 // that was open there, or cleared their transactional flag, and then removed its marker, so that nothing in the log would end the transaction.
-func (l *Log) closeCompactedTxns(ps *producers, at int64) error {
+func (l *Log) closeCompactedTxns(ps *producers.State, at int64) error {
 	// A start knows only the cleaner's checkpoint and the compaction state, and not yet the topic's policy.
-	first := ps.firstOpen()
+	first := ps.FirstOpen()
 	if first < 0 || !l.cfg.Load().Compact && l.cleaned.Load() <= first && !l.hasBasisAbove(first) {
 		return nil
 	}
-	left := newProducers()
+	left := producers.New()
 	if err := l.replayRange(left, first, at, nil); err != nil {
 		return err
 	}
-	ps.closeCompacted(left, (*l.segs.Load())[0].base)
+	ps.CloseCompacted(left, (*l.segs.Load())[0].base)
 	return nil
 }
 
-func (l *Log) replayRange(ps *producers, from, end int64, onAbort func(*segment, abortedTxn)) error {
+func (l *Log) replayRange(ps *producers.State, from, end int64, onAbort func(*segment, index.AbortedTxn)) error {
 	segs := *l.segs.Load()
 	for i := max(floorSegment(segs, from), 0); i < len(segs) && segs[i].base < end && from < end; i++ {
 		if err := l.replaySegment(ps, segs[i], from, end, onAbort); err != nil {
@@ -107,43 +110,43 @@ func (l *Log) rebuildTxns(segs []*segment, i int) error {
 	if i+1 < len(segs) {
 		end = segs[i+1].base
 	}
-	var entries []abortedTxn
-	ps := newProducers()
+	var entries []index.AbortedTxn
+	ps := producers.New()
 	// From a snapshot at or below the base; one above it would not see the segment's markers.
 	if err := l.replay(ps, s.base, nil); err != nil {
 		return err
 	}
-	err := l.replaySegment(ps, s, s.base, end, func(_ *segment, t abortedTxn) { entries = append(entries, t) })
+	err := l.replaySegment(ps, s, s.base, end, func(_ *segment, t index.AbortedTxn) { entries = append(entries, t) })
 	if err != nil {
 		return err
 	}
-	s.txns.replaceUnloaded(entries)
+	s.txns.ReplaceUnloaded(entries)
 	s.markRebuilt()
 	return nil
 }
 
 // hasSnapshot says whether there is a good snapshot at off.
 func (l *Log) hasSnapshot(off int64) bool {
-	name := path.Join(l.path, fileName(off, snapshotSuffix))
-	data, err := readFile(l.fs, name, 1<<31)
-	return err == nil && newProducers().restore(name, data) == nil
+	name := path.Join(l.path, format.FileName(off, format.SnapshotSuffix))
+	data, err := format.ReadFile(l.fs, name, 1<<31)
+	return err == nil && producers.New().Restore(name, data) == nil
 }
 
 // restoreSnapshot loads the latest good snapshot at or below end. Bad ones are removed.
-func (l *Log) restoreSnapshot(ps *producers, end int64) (int64, error) {
+func (l *Log) restoreSnapshot(ps *producers.State, end int64) (int64, error) {
 	infos, err := l.fs.List(l.path)
 	if err != nil {
 		return 0, err
 	}
 	for _, in := range slices.Backward(infos) {
-		off, suffix, ok := parseFileName(in.Name)
-		if !ok || suffix != snapshotSuffix || off > end {
+		off, suffix, ok := format.ParseFileName(in.Name)
+		if !ok || suffix != format.SnapshotSuffix || off > end {
 			continue
 		}
 		name := path.Join(l.path, in.Name)
-		data, err := readFile(l.fs, name, 1<<31)
+		data, err := format.ReadFile(l.fs, name, 1<<31)
 		if err == nil {
-			err = ps.restore(name, data)
+			err = ps.Restore(name, data)
 		}
 		if err == nil {
 			return off, nil
@@ -157,28 +160,28 @@ func (l *Log) restoreSnapshot(ps *producers, end int64) (int64, error) {
 			return 0, err
 		}
 	}
-	ps.reset()
+	ps.Reset()
 	return 0, nil
 }
 
 // replaySegment takes the batches of a segment in [from, end) into ps.
-func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort func(*segment, abortedTxn)) error {
+func (l *Log) replaySegment(ps *producers.State, s *segment, from, end int64, onAbort func(*segment, index.AbortedTxn)) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
 	}
 	defer s.touch()
-	defer h.release()
+	defer h.Release()
 	size := s.size.Load()
-	pos, err := s.seek(h.file, from, size)
+	pos, err := s.seek(h.File, from, size)
 	if err != nil {
 		return err
 	}
-	r := newHeaderReader(h.file, size)
-	defer r.free()
+	r := logfile.NewHeaderReader(h.File, size)
+	defer r.Free()
 	// Nothing is read after the batch that reaches end, because a recovery has yet to cut a torn tail there.
 	for reached := from; reached < end && pos < size; {
-		b, length, err := r.header(pos)
+		b, length, err := r.Header(pos)
 		if err != nil {
 			return err
 		}
@@ -187,24 +190,15 @@ func (l *Log) replaySegment(ps *producers, s *segment, from, end int64, onAbort 
 			continue
 		}
 		if b.IsControl() {
-			if b, err = readBatch(h.file, pos-length, b); err != nil {
+			if b, err = logfile.ReadBatch(h.File, pos-length, b); err != nil {
 				return err
 			}
 		}
-		done, ended := ps.apply(b)
-		ps.passWatermark(l.hw.Load())
-		if ended && done.aborted && onAbort != nil {
+		done, ended := ps.Apply(b)
+		ps.PassWatermark(l.hw.Load())
+		if ended && done.Aborted && onAbort != nil {
 			onAbort(s, abortedEntry(ps, done))
 		}
 	}
 	return nil
-}
-
-// readBatch reads the whole batch at pos, whose header was read before.
-func readBatch(file vfs.File, pos int64, header protocol.Batch) (protocol.Batch, error) {
-	buf := make([]byte, sizeOfBatch(header))
-	if err := readFull(file, buf, pos); err != nil {
-		return nil, err
-	}
-	return buf, nil
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // applyRetention deletes the oldest segments that have to go at now: below the log start always; by time and size if the
@@ -25,7 +28,7 @@ func (l *Log) applyRetention(now time.Time) (deleted int, err error) {
 			l.log.Warn().Err(err).Str("log", l.tp.String()).Msg("a segment that cannot be read stays for retention.ms after its last record came")
 			return deleted, nil
 		}
-		if err != nil && !errors.Is(err, errGone) {
+		if err != nil && !errors.Is(err, logfile.ErrGone) {
 			return deleted, l.dir.failOpen(err)
 		}
 	}
@@ -192,8 +195,8 @@ func (l *Log) removeSnapshots(match func(offset int64) bool) error {
 		return err
 	}
 	for _, in := range infos {
-		off, suffix, ok := parseFileName(in.Name)
-		if !ok || suffix != snapshotSuffix || !match(off) {
+		off, suffix, ok := format.ParseFileName(in.Name)
+		if !ok || suffix != format.SnapshotSuffix || !match(off) {
 			continue
 		}
 		if err := l.fs.Remove(l.path + "/" + in.Name); err != nil {

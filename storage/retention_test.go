@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -41,7 +43,7 @@ func TestRetentionKeepsWhatCameSince(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			now := time.Now().Add(24 * time.Hour) // the files are as old as that
 			disk := vfs.NewFaulty(vfs.NewMem(), nil)
-			cfg := DefaultLogConfig()
+			cfg := logconfig.Default()
 			cfg.RetentionMs = -1
 			change(&cfg)
 			_, l := openCompact(t, disk, "/d", cfg, CleanerConfig{})
@@ -52,7 +54,7 @@ func TestRetentionKeepsWhatCameSince(t *testing.T) {
 			}
 			l.SetHighWatermark(2)
 			reached, release := holdOps(disk, func(op vfs.Op) bool {
-				return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, nextSuffix)
+				return op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, format.NextSuffix)
 			})
 			done := make(chan struct{})
 			go func() {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/diskwatch"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -25,7 +27,7 @@ func TestLogOfADeletedTopicDoesNotHarmItsSuccessor(t *testing.T) {
 		away := filepath.Join(t.TempDir(), "away")
 		must(t, os.Rename(s.a, away))
 		s.restart()
-		l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+		l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, logconfig.Default())
 		must(t, errors.Join(err, s.StampBrokerEpoch(9)))
 		for range newRecords {
 			appendKeyed(t, l, []byte("k"), []byte("v"))
@@ -53,7 +55,7 @@ func TestPowerCutBringsNoLogBackBesideItsSuccessor(t *testing.T) {
 			s.restart()
 			must(t, takeOut(s.Manager, siteLog))
 			s.takingOut.Wait()
-			l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+			l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, logconfig.Default())
 			must(t, err)
 			appendKeyed(t, l, []byte("k"), []byte("v"))
 			must(t, l.Flush())
@@ -76,7 +78,7 @@ func TestFreedNamesShareOneSync(t *testing.T) {
 		s := newSite(t, disk)
 		defer s.stop()
 		create := func(dir, topic string, partition int32) error {
-			_, err := s.CreateLogIn(dir, TopicPartition{Topic: topic, Partition: partition}, TopicID{1}, DefaultLogConfig())
+			_, err := s.CreateLogIn(dir, TopicPartition{Topic: topic, Partition: partition}, TopicID{1}, logconfig.Default())
 			return err
 		}
 		var syncs atomic.Int32
@@ -122,11 +124,11 @@ func TestLogWithoutAStampIsJudgedByItsRecords(t *testing.T) {
 	s.end(false)
 	must(t, os.Rename(home, away))
 	s.restart()
-	l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+	l, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, logconfig.Default())
 	must(t, errors.Join(err, s.StampBrokerEpoch(9)))
 	abortAndCommit(t, l)
 	s.end(false)
-	must(t, errors.Join(os.Rename(away, home), os.Remove(filepath.Join(s.b, stampFile))))
+	must(t, errors.Join(os.Rename(away, home), os.Remove(filepath.Join(s.b, format.StampFile))))
 	s.restart()
 	if id := s.Log(siteLog).ID(); id != (TopicID{2}) {
 		t.Errorf("the log is of topic %s", id)
@@ -146,9 +148,9 @@ func TestLogThatWasInServiceLastBeatsThatOfADeletedTopic(t *testing.T) {
 		s.restart()
 		if !linked {
 			_ = s.dirs[0].fail(syscall.EIO)
-			must(t, errors.Join(s.DeleteLog(siteLog), s.dirs[1].stamp.write(func(s *Stamp) { s.MetadataWrite++ })))
+			must(t, errors.Join(s.DeleteLog(siteLog), s.dirs[1].stamp.Write(func(s *Stamp) { s.MetadataWrite++ })))
 		}
-		_, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, DefaultLogConfig())
+		_, err := s.CreateLogIn(s.b, siteLog, TopicID{2}, logconfig.Default())
 		must(t, err)
 		_ = s.Close(t.Context()) // reports a directory that has failed
 		back()
@@ -205,7 +207,7 @@ func TestLinkedDiskThatCannotBeReadCostsOnlyItsLog(t *testing.T) {
 		return nil
 	})
 	s.restart()
-	if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); err == nil || s.DirErr(s.a) != nil {
+	if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, logconfig.Default()); err == nil || s.DirErr(s.a) != nil {
 		t.Errorf("a new log behind the link: %v; the log directory: %v", err, s.DirErr(s.a))
 	}
 }

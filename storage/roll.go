@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -41,7 +44,7 @@ func (l *Log) makeSpare() error {
 	if have {
 		return nil
 	}
-	name := path.Join(l.path, fileName(seq, nextSuffix))
+	name := path.Join(l.path, format.FileName(seq, format.NextSuffix))
 	cfg := l.Config()
 	f, padded, err := createLogFile(l.files, name, &cfg)
 	if err != nil {
@@ -91,7 +94,7 @@ func (l *Log) wantsSpare(cfg *LogConfig) bool {
 
 // noteAge is called with the greatest timestamp of an append. Under mu.
 func (l *Log) noteAge(timestamp int64, cfg *LogConfig) {
-	s, longest := l.active, cfg.maxSegmentMs()-l.jitterMs
+	s, longest := l.active, cfg.MaxSegmentMs()-l.jitterMs
 	s.rollsSoon = s.firstBatchTs >= 0 && timestamp-s.firstBatchTs > longest-min(longest/4, spareLead.Milliseconds())
 }
 
@@ -102,12 +105,12 @@ func (l *Log) roll(end int64, now time.Time) {
 
 	s := newSegment(l, end)
 	s.startEmpty(now)
-	s.h = newHandle(l.spare.file)
+	s.h = logfile.NewHandle(l.spare.file)
 	s.pendingName, s.padded = l.spare.name, l.spare.padded
 	l.spare = nil
 
-	l.out.release()
-	s.h.retain()
+	l.out.Release()
+	s.h.Retain()
 	l.out = s.h
 
 	old.sealed.Store(true)
@@ -117,12 +120,12 @@ func (l *Log) roll(end int64, now time.Time) {
 	l.active = s
 	l.jitterMs = rollJitter(l.cfg.Load())
 	l.setTail(s, 0, end)
-	l.seals = append(l.seals, seal{old: old, new: s, snapshot: l.producers.snapshot()})
+	l.seals = append(l.seals, seal{old: old, new: s, snapshot: l.producers.Snapshot()})
 }
 
 // rollJitter spreads the rolls of segments that were begun at the same time.
 func rollJitter(cfg *LogConfig) int64 {
-	if limit := min(cfg.SegmentJitterMs, cfg.maxSegmentMs()); limit > 0 {
+	if limit := min(cfg.SegmentJitterMs, cfg.MaxSegmentMs()); limit > 0 {
 		return rand.Int64N(limit)
 	}
 	return 0
@@ -181,7 +184,7 @@ func (l *Log) leap(records []byte) error {
 		return err
 	}
 	l.mu.Lock()
-	l.producers.seenFrom = first
+	l.producers.SeenFrom = first
 	l.mu.Unlock()
 	if err := l.flush(false); err != nil {
 		return err
@@ -204,7 +207,7 @@ func (l *Log) finishRolls() error {
 }
 
 func (l *Log) finishRoll(s seal) error {
-	if err := l.fs.Rename(s.new.pendingName, s.new.name(logSuffix)); err != nil {
+	if err := l.fs.Rename(s.new.pendingName, s.new.name(format.LogSuffix)); err != nil {
 		return err
 	}
 	l.dirUnsynced = true
@@ -215,7 +218,7 @@ func (l *Log) finishRoll(s seal) error {
 	if err := l.fs.Insist(s.old.trim); err != nil {
 		return err
 	}
-	if err := s.old.writeIndexes(false); !lacksSpace(err) {
+	if err := s.old.writeIndexes(false); !space.Lacking(err) {
 		return err
 	}
 	return nil // the indexes stay in memory, and the next flush writes them
@@ -248,11 +251,11 @@ func (l *Log) writeSnapshots(limit int64) error {
 }
 
 func (l *Log) writeSnapshot(offset int64, data []byte) error {
-	f, err := l.fs.Create(path.Join(l.path, fileName(offset, snapshotSuffix)))
+	f, err := l.fs.Create(path.Join(l.path, format.FileName(offset, format.SnapshotSuffix)))
 	if err != nil {
 		return err
 	}
-	err = writeFull(f, data, 0)
+	err = vfs.WriteFull(f, data, 0)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -337,7 +340,7 @@ func (l *Log) writeBackRolled() (end int64, err error) {
 	var names []string
 	rolled := segs[max(floorSegment(segs, l.recoveryPoint.Load()), 0) : len(segs)-1]
 	for _, s := range rolled {
-		names = append(names, s.name(logSuffix))
+		names = append(names, s.name(format.LogSuffix))
 	}
 	l.mu.Unlock()
 	if err := l.finishRolls(); err != nil {

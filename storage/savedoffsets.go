@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -16,7 +17,7 @@ import (
 // offsets in a file of its own directory, which goes with the log when it becomes a stray or an operator moves it. The file is
 // written at a clean shutdown and for a stray. It may be missing or old, but it stays true, because a truncation lowers it first.
 
-// savedOffsets is the contents of savedOffsetsFile.
+// savedOffsets is the contents of format.SavedOffsetsFile.
 type savedOffsets struct {
 	LogStart      boundary `json:"logStart"`
 	HighWatermark boundary `json:"highWatermark"`
@@ -52,10 +53,10 @@ func parseSavedOffsets(data []byte) (o savedOffsets) {
 
 // readSavedOffsets is called when the log is loaded.
 func (l *Log) readSavedOffsets(files []vfs.Info) error {
-	if !slices.ContainsFunc(files, func(f vfs.Info) bool { return f.Name == savedOffsetsFile }) {
+	if !slices.ContainsFunc(files, func(f vfs.Info) bool { return f.Name == format.SavedOffsetsFile }) {
 		return nil
 	}
-	data, err := readFile(l.fs, path.Join(l.path, savedOffsetsFile), smallFileLimit)
+	data, err := format.ReadFile(l.fs, path.Join(l.path, format.SavedOffsetsFile), format.SmallFileLimit)
 	if err != nil && !errors.As(err, new(*CorruptError)) {
 		return err
 	}
@@ -86,7 +87,7 @@ func (o savedOffsets) write(fsys vfs.FS, dir string) error {
 	if o.HighWatermark.Offset == 0 {
 		return nil
 	}
-	name := path.Join(dir, savedOffsetsFile)
+	name := path.Join(dir, format.SavedOffsetsFile)
 	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // a backup of hard links keeps the old file
 		return err
 	}
@@ -94,7 +95,7 @@ func (o savedOffsets) write(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeFull(f, o.format(), 0), f.Close())
+	return errors.Join(vfs.WriteFull(f, o.format(), 0), f.Close())
 }
 
 // lowerSavedOffsets comes before a truncation at off. A log start below off stays, because no checkpoint may have it yet.
@@ -103,12 +104,12 @@ func (l *Log) lowerSavedOffsets(off int64) (err error) {
 	if l.saved.HighWatermark.Offset <= off {
 		return nil
 	}
-	name, kept := path.Join(l.path, savedOffsetsFile), savedOffsets{}
+	name, kept := path.Join(l.path, format.SavedOffsetsFile), savedOffsets{}
 	if start := l.saved.LogStart; 0 < start.Offset && start.Offset <= off {
 		kept = onlyLogStart(start)
-		err = writeFileAtomic(l.fs, name, kept.format())
+		err = vfs.WriteFileAtomic(l.fs, name, kept.format())
 	} else {
-		err = removeDurably(l.fs, name)
+		err = vfs.RemoveDurably(l.fs, name)
 	}
 	if err != nil {
 		return l.dir.failOpen(err)
@@ -127,12 +128,12 @@ func (o savedOffsets) writeToStray(fsys vfs.FS, dir string) error {
 	if o.LogStart.Offset == 0 {
 		return o.write(fsys, dir)
 	}
-	return writeFileAtomic(fsys, path.Join(dir, savedOffsetsFile), o.format())
+	return vfs.WriteFileAtomic(fsys, path.Join(dir, format.SavedOffsetsFile), o.format())
 }
 
 // saveUnloadedStrayStart saves the log start of a log that the start sets aside without loading it.
 func (d *logDir) saveUnloadedStrayStart(tp TopicPartition) error {
-	dir, start := path.Join(d.path, tp.String()), d.written[logStartFile][tp]
+	dir, start := path.Join(d.path, tp.String()), d.written[format.LogStartFile][tp]
 	epochs := epochCache{entries: storedEpochs(d.fs, dir)}
 	return onlyLogStart(boundary{start, epochs.at(start - 1)}).writeToStray(d.fs, dir)
 }
@@ -147,5 +148,5 @@ func (d *logDir) warnOfUnsavedOffsets(log zerolog.Logger, tp TopicPartition, err
 		err = d.failOpen(err)
 	}
 	log.Warn().Err(err).Stringer("log", tp).
-		Msg("cannot write " + savedOffsetsFile + ": if you move this log by hand, or put it back as a stray, repeat the partition's last purge")
+		Msg("cannot write " + format.SavedOffsetsFile + ": if you move this log by hand, or put it back as a stray, repeat the partition's last purge")
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -48,7 +49,7 @@ func TestStrayThatIsPutBackKeepsItsLogStart(t *testing.T) {
 		"started over":      func(s *site, _ string) error { s.restart(); return s.Log(siteLog).StartOver("a test", true) },
 		"in two log directories": func(s *site, home string) error {
 			longer := filepath.Join(s.b, siteLog.String())
-			err := errors.Join(os.CopyFS(longer, os.DirFS(home)), os.WriteFile(filepath.Join(longer, fileName(2, logSuffix)), nil, 0o600))
+			err := errors.Join(os.CopyFS(longer, os.DirFS(home)), os.WriteFile(filepath.Join(longer, format.FileName(2, format.LogSuffix)), nil, 0o600))
 			s.restart()
 			s.written(siteLog)
 			return err
@@ -136,7 +137,7 @@ func TestOutdatedOffsetsAreIgnored(t *testing.T) {
 	} {
 		s := newSite(t, vfs.Volatile{FS: vfs.OS{}})
 		s.written(siteLog)
-		must(t, os.WriteFile(filepath.Join(s.written(siteLog).path, savedOffsetsFile), content, 0o600))
+		must(t, os.WriteFile(filepath.Join(s.written(siteLog).path, format.SavedOffsetsFile), content, 0o600))
 		s.kill()
 		s.restart()
 		if l := s.Log(siteLog); l.LogStartOffset() != 0 || l.HighWatermark() != 0 {
@@ -150,7 +151,7 @@ func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
 	r := committedRig(t)
 	must(t, r.l.SetLogStartOffset(5))
 	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, savedOffsetsFile+tmpSuffix) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, format.SavedOffsetsFile+format.TmpSuffix) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil

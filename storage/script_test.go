@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -30,7 +32,7 @@ import (
 //	segments, files [all], read from= [max=] [upto=], offset-for T, epochs, aborted from= upto=
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, file string) {
-		s := &script{t: t, fs: vfs.NewMem(), cfg: DefaultLogConfig(), now: time.UnixMilli(0)}
+		s := &script{t: t, fs: vfs.NewMem(), cfg: logconfig.Default(), now: time.UnixMilli(0)}
 		datadriven.RunTest(t, file, s.run)
 	})
 }
@@ -251,7 +253,7 @@ func (s *script) list(out *strings.Builder, dir string, all bool) {
 	for _, in := range infos {
 		name := path.Join(dir, in.Name)
 		if in.Dir {
-			if log, suffix, ok := parseAside(in.Name); ok { // deleted or set aside: the rest differs
+			if log, suffix, ok := format.ParseAside(in.Name); ok { // deleted or set aside: the rest differs
 				fmt.Fprintf(out, "d/%s.*%s\n", log, suffix)
 				continue
 			}

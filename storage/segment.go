@@ -2,10 +2,7 @@ package storage
 
 import (
 	"container/list"
-	"fmt"
 	"path"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,40 +10,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/index"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
-
-// Suffixes of the files of a log's directory, as Kafka's; nextSuffix is ours.
-const (
-	logSuffix      = ".log"
-	offsetsSuffix  = ".index"
-	timesSuffix    = ".timeindex"
-	txnSuffix      = ".txnindex"
-	snapshotSuffix = ".snapshot"
-	deletedSuffix  = ".deleted" // to be removed after file.delete.delay.ms
-	cleanedSuffix  = ".cleaned" // being written by a replacement; removed at load
-	swapSuffix     = ".swap"    // complete replacement; finished at load
-	tmpSuffix      = ".tmp"     // will be renamed when it is complete; removed at load
-	nextSuffix     = ".next"    // a segment that has not got its name yet; see roll.go
-)
-
-// fileName is the zero-padded name of a segment's file.
-func fileName(offset int64, suffix string) string {
-	return fmt.Sprintf("%020d%s", offset, suffix)
-}
-
-// parseFileName splits a file name into offset and suffix.
-func parseFileName(name string) (offset int64, suffix string, ok bool) {
-	digits, _, found := strings.Cut(name, ".")
-	if !found || len(digits) != 20 {
-		return 0, "", false
-	}
-	offset, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || offset < 0 {
-		return 0, "", false
-	}
-	return offset, name[len(digits):], true
-}
 
 // segment is one .log file with its indexes.
 //
@@ -61,9 +29,9 @@ type segment struct {
 	// anyRebuilt is Log.indexRebuilt.
 	anyRebuilt *atomic.Bool
 
-	offsets *index
-	times   *index
-	txns    *txnIndex
+	offsets *index.Index
+	times   *index.Index
+	txns    *index.Aborted
 
 	rebuilding sync.Mutex // held by rebuildIndexes
 	rebuilds   atomic.Int32
@@ -80,7 +48,7 @@ type segment struct {
 	noAbortsUntil atomic.Pointer[segment]
 
 	mu   sync.Mutex // guards h and gone; held over an open, never over a read
-	h    *handle
+	h    *logfile.Handle
 	gone bool
 
 	// Guarded by segmentCache.mu.
@@ -114,49 +82,51 @@ type metaTimestamp struct {
 
 func newSegment(l *Log, base int64) *segment {
 	s := &segment{base: base, fs: l.files, dir: l.path, cache: l.cache, log: &l.log, anyRebuilt: &l.indexRebuilt, firstBatchTs: -1, age: &segmentAge{}}
-	s.offsets = newOffsetIndex(l.indexes, s.name(offsetsSuffix))
-	s.times = newTimeIndex(l.indexes, s.name(timesSuffix))
-	s.txns = newTxnIndex(l.indexes, s.name(txnSuffix))
+	s.offsets = index.NewOffsets(l.indexes, s.name(format.OffsetsSuffix))
+	s.times = index.NewTimes(l.indexes, s.name(format.TimesSuffix))
+	s.txns = index.NewAborted(l.indexes, s.name(format.TxnSuffix))
 	return s
 }
 
 // name is the path of one of the segment's files.
-func (s *segment) name(suffix string) string { return path.Join(s.dir, fileName(s.base, suffix)) }
+func (s *segment) name(suffix string) string {
+	return path.Join(s.dir, format.FileName(s.base, suffix))
+}
 
 // rebase tells that the segment's directory has another name. Nobody may use the segment meanwhile.
 func (s *segment) rebase(dir string) {
 	s.dir = dir
-	s.offsets.path, s.times.path, s.txns.path = s.name(offsetsSuffix), s.name(timesSuffix), s.name(txnSuffix)
+	s.offsets.Path, s.times.Path, s.txns.Path = s.name(format.OffsetsSuffix), s.name(format.TimesSuffix), s.name(format.TxnSuffix)
 }
 
 // startEmpty makes the segment one without records.
 func (s *segment) startEmpty(now time.Time) {
-	s.offsets.replace(nil)
-	s.times.replace(nil)
-	s.txns.startEmpty()
+	s.offsets.Replace(nil)
+	s.times.Replace(nil)
+	s.txns.StartEmpty()
 	s.created = now
 	s.age.checked = true
 	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, -1, -1
 }
 
-// acquire opens the log file if need be and counts one more user of it. errGone: the segment is no longer part of the
+// acquire opens the log file if need be and counts one more user of it. logfile.ErrGone: the segment is no longer part of the
 // log.
-func (s *segment) acquire() (*handle, error) {
+func (s *segment) acquire() (*logfile.Handle, error) {
 	s.mu.Lock()
 	if s.gone {
 		s.mu.Unlock()
-		return nil, errGone
+		return nil, logfile.ErrGone
 	}
 	if s.h == nil {
-		f, err := s.fs.Open(s.name(logSuffix))
+		f, err := s.fs.Open(s.name(format.LogSuffix))
 		if err != nil {
 			s.mu.Unlock()
 			return nil, err
 		}
-		s.h = newHandle(f)
+		s.h = logfile.NewHandle(f)
 	}
 	h := s.h
-	h.retain()
+	h.Retain()
 	s.mu.Unlock()
 	return h, nil
 }
@@ -164,21 +134,21 @@ func (s *segment) acquire() (*handle, error) {
 // borrow is acquire for one use: a file that was closed is closed again when the handle is released. So what is done to
 // every log in turn needs no descriptor for each. Only under Log.housekeepingMu, which keeps truncation away: that looks for
 // users of the file in the segment.
-func (s *segment) borrow() (*handle, error) {
+func (s *segment) borrow() (*logfile.Handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.gone:
-		return nil, errGone
+		return nil, logfile.ErrGone
 	case s.h != nil:
-		s.h.retain()
+		s.h.Retain()
 		return s.h, nil
 	}
-	f, err := s.fs.Open(s.name(logSuffix))
+	f, err := s.fs.Open(s.name(format.LogSuffix))
 	if err != nil {
 		return nil, err
 	}
-	return newHandle(f), nil
+	return logfile.NewHandle(f), nil
 }
 
 // closeFile closes the log file until it is used again.
@@ -188,15 +158,15 @@ func (s *segment) closeFile() {
 	s.h = nil
 	s.mu.Unlock()
 	if h != nil {
-		h.release()
+		h.Release()
 	}
 }
 
 // load reads the newest entries of the indexes, and rebuilds the indexes if those entries are wrong.
 func (s *segment) load() error {
 	rebuilds := s.rebuilds.Load()
-	err := s.loadBelow(wholeFile)
-	if isCorrupt(err) {
+	err := s.loadBelow(index.WholeFile)
+	if format.IsCorrupt(err) {
 		return s.rebuildIndexes(rebuilds, err)
 	}
 	return err
@@ -205,11 +175,11 @@ func (s *segment) load() error {
 // loadBelow is load for the entries below a relative offset. It repairs nothing.
 func (s *segment) loadBelow(limit int64) error {
 	size := s.size.Load()
-	noOffsets, err := s.offsets.load(size, limit)
+	noOffsets, err := s.offsets.Load(size, limit)
 	if err != nil {
 		return err
 	}
-	noTimes, err := s.times.load(size, limit)
+	noTimes, err := s.times.Load(size, limit)
 	if err == nil && (noTimes || noOffsets && size > shortLog) {
 		return s.checkBlankIndexes(noOffsets, noTimes)
 	}
@@ -230,9 +200,9 @@ func (s *segment) unload() {
 }
 
 func (s *segment) unloadIndexes() {
-	s.offsets.closeFile()
-	s.offsets.spill(1)
-	s.times.spill(1)
+	s.offsets.CloseFile()
+	s.offsets.Spill(1)
+	s.times.Spill(1)
 }
 
 // evict is unload for the segment cache. It leaves the log file of a segment open that is not sealed and flushed.
@@ -247,7 +217,7 @@ func (s *segment) evict() {
 	s.h = nil
 	s.mu.Unlock()
 	if h != nil {
-		h.release()
+		h.Release()
 	}
 }
 
@@ -263,14 +233,14 @@ func (s *segment) hold() {
 func (s *segment) retire() {
 	s.cache.forget(s)
 	s.noAbortsUntil.Store(nil)
-	s.offsets.retire()
-	s.times.retire()
+	s.offsets.Retire()
+	s.times.Retire()
 	s.mu.Lock()
 	h := s.h
 	s.h, s.gone = nil, true
 	s.mu.Unlock()
 	if h != nil {
-		h.release()
+		h.Release()
 	}
 }
 
@@ -282,7 +252,7 @@ func (s *segment) noteAppended(b protocol.Batch, pos int64, intervalBytes int32)
 		s.firstBatchTs = b.MaxTimestamp()
 	}
 	if s.sinceIndex > int64(intervalBytes) {
-		s.offsets.append(entry{last - s.base, pos})
+		s.offsets.Append(index.Entry{last - s.base, pos})
 		s.finishTimes()
 		s.sinceIndex = 0
 	}
@@ -323,48 +293,48 @@ func (s *segment) maxTimestamp() (ts, offset int64, err error) {
 }
 
 func (s *segment) loadMaxTimestamp() (err error) {
-	last, rebuilds := noEntry, s.rebuilds.Load()
+	last, rebuilds := index.NoEntry, s.rebuilds.Load()
 	if s.size.Load() > 0 {
-		if last, err = s.times.last(); err == nil && last == noEntry {
+		if last, err = s.times.Last(); err == nil && last == index.NoEntry {
 			err = s.checkBlankIndexes(false, true)
 		} else if err == nil {
-			err = s.checkGreatestTimestamp(last.value)
+			err = s.checkGreatestTimestamp(last.Value)
 		}
 	}
 	if s.maxTs.isLoaded() {
 		return nil // an append or a truncation came between, so the check may have seen other batches than the index
 	}
-	if isCorrupt(err) {
+	if format.IsCorrupt(err) {
 		if err = s.rebuildIndexes(rebuilds, err); err == nil {
-			last, err = s.times.last()
+			last, err = s.times.Last()
 		}
 	}
 	if err == nil {
-		s.maxTs.note(last.value, s.base+last.rel)
+		s.maxTs.note(last.Value, s.base+last.Rel)
 	}
 	return err
 }
 
 // resetMaxTimestamp makes an entry of the time index the segment's greatest timestamp.
-func (s *segment) resetMaxTimestamp(e entry) {
+func (s *segment) resetMaxTimestamp(e index.Entry) {
 	s.maxTs.mu.Lock()
 	defer s.maxTs.mu.Unlock()
-	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, e.value, s.base+e.rel
+	s.maxTs.loaded, s.maxTs.ts, s.maxTs.offset = true, e.Value, s.base+e.Rel
 }
 
 // copyIndexes takes all offset and time entries of another segment into memory.
 func (s *segment) copyIndexes(from *segment) error {
 	return from.withIndexes(func() error {
-		offsets, err := from.offsets.all()
+		offsets, err := from.offsets.All()
 		if err != nil {
 			return err
 		}
-		times, err := from.times.all()
+		times, err := from.times.All()
 		if err != nil {
 			return err
 		}
-		s.offsets.replace(offsets)
-		s.times.replace(times)
+		s.offsets.Replace(offsets)
+		s.times.Replace(times)
 		return nil
 	})
 }
@@ -372,7 +342,7 @@ func (s *segment) copyIndexes(from *segment) error {
 // finishTimes makes the time index end with the segment's greatest timestamp so far.
 func (s *segment) finishTimes() {
 	if ts, off, ok := s.maxTs.get(); ok {
-		s.times.append(entry{off - s.base, ts})
+		s.times.Append(index.Entry{off - s.base, ts})
 	}
 }
 
@@ -381,11 +351,11 @@ func (s *segment) writeIndexes(sync bool) error {
 	if s.rebuilt.Load() {
 		return s.replaceIndexFiles()
 	}
-	if err := s.offsets.write(sync); err != nil {
+	if err := s.offsets.Write(sync); err != nil {
 		return err
 	}
-	if err := s.times.write(sync); err != nil {
+	if err := s.times.Write(sync); err != nil {
 		return err
 	}
-	return s.txns.write(sync)
+	return s.txns.Write(sync)
 }

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -22,7 +24,7 @@ func (l *Log) startAt(off int64) error {
 	l.recoveryPoint.Store(off)
 	l.firstUnstable.Store(-1)
 	l.setTail(s, 0, off)
-	l.producers.reset()
+	l.producers.Reset()
 	l.publishProducers()
 	l.epochs.clear()
 	l.lastFlush = l.now()
@@ -31,13 +33,13 @@ func (l *Log) startAt(off int64) error {
 
 // createFile makes an empty log file.
 func (s *segment) createFile(cfg *LogConfig) error {
-	f, padded, err := createLogFile(s.fs, s.name(logSuffix), cfg)
+	f, padded, err := createLogFile(s.fs, s.name(format.LogSuffix), cfg)
 	if err != nil {
 		return err
 	}
 	s.padded = padded
 	s.mu.Lock()
-	s.h = newHandle(f)
+	s.h = logfile.NewHandle(f)
 	s.mu.Unlock()
 	return nil
 }
@@ -69,8 +71,8 @@ func (s *segment) trim() error {
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	if err := h.file.Truncate(s.size.Load()); err != nil {
+	defer h.Release()
+	if err := h.File.Truncate(s.size.Load()); err != nil {
 		return err
 	}
 	s.padded = false
@@ -85,7 +87,7 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	lastSnapshot := lastSnapshotIn(files)
 	for _, f := range files {
 		there[f.Name] = true
-		if base, suffix, ok := parseFileName(f.Name); ok && suffix == logSuffix && !f.Dir {
+		if base, suffix, ok := format.ParseFileName(f.Name); ok && suffix == format.LogSuffix && !f.Dir {
 			s := newSegment(l, base)
 			s.size.Store(f.Size)
 			s.created = f.ModTime
@@ -95,11 +97,11 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 	}
 	slices.SortFunc(segs, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
 	for _, f := range files {
-		base, suffix, ok := parseFileName(f.Name)
-		if !ok || bases[base] || !slices.Contains([]string{offsetsSuffix, timesSuffix, txnSuffix, snapshotSuffix}, suffix) {
+		base, suffix, ok := format.ParseFileName(f.Name)
+		if !ok || bases[base] || !slices.Contains([]string{format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix, format.SnapshotSuffix}, suffix) {
 			continue
 		}
-		if suffix == snapshotSuffix && (base == lastSnapshot || len(segs) > 0 && base > segs[len(segs)-1].base) {
+		if suffix == format.SnapshotSuffix && (base == lastSnapshot || len(segs) > 0 && base > segs[len(segs)-1].base) {
 			l.innerSnapshots = append(l.innerSnapshots, base)
 			continue
 		}
@@ -108,7 +110,7 @@ func (l *Log) listSegments(files []vfs.Info) ([]*segment, error) {
 		}
 	}
 	for _, s := range segs {
-		s.txns.setLost(s.size.Load() > 0 && !there[fileName(s.base, offsetsSuffix)] && !there[fileName(s.base, txnSuffix)])
+		s.txns.SetLost(s.size.Load() > 0 && !there[format.FileName(s.base, format.OffsetsSuffix)] && !there[format.FileName(s.base, format.TxnSuffix)])
 	}
 	return segs, nil
 }
@@ -118,7 +120,7 @@ const noSnapshot = -1
 // lastSnapshotIn returns the offset of the latest producer snapshot among a log's files, or noSnapshot.
 func lastSnapshotIn(files []vfs.Info) int64 {
 	for _, f := range slices.Backward(files) { // sorted by name, and so by offset
-		if off, suffix, ok := parseFileName(f.Name); ok && suffix == snapshotSuffix {
+		if off, suffix, ok := format.ParseFileName(f.Name); ok && suffix == format.SnapshotSuffix {
 			return off
 		}
 	}
@@ -128,14 +130,14 @@ func lastSnapshotIn(files []vfs.Info) int64 {
 // isIndexedBeyond says whether the last segment's indexes know records at or behind the log's end, as in a log that has lost its end, or in a
 // backup of hard links. It reads the time index only of a log that was moved. An index that cannot be read is rebuilt at its first use.
 func (s *segment) isIndexedBeyond(end int64, files []vfs.Info, moved bool) bool {
-	if name := fileName(s.base, txnSuffix); slices.ContainsFunc(files, func(f vfs.Info) bool { return f.Name == name }) {
-		if aborted, _ := s.txns.all(); len(aborted) > 0 && aborted[len(aborted)-1].lastOffset >= end {
+	if name := format.FileName(s.base, format.TxnSuffix); slices.ContainsFunc(files, func(f vfs.Info) bool { return f.Name == name }) {
+		if aborted, _ := s.txns.All(); len(aborted) > 0 && aborted[len(aborted)-1].LastOffset >= end {
 			return true
 		}
 	}
 	if !moved {
 		return false
 	}
-	last, _ := s.times.last()
-	return s.base+last.rel >= end
+	last, _ := s.times.Last()
+	return s.base+last.Rel >= end
 }

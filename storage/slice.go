@@ -3,6 +3,7 @@ package storage
 import (
 	"slices"
 
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -28,7 +29,7 @@ type Slice struct {
 	There int64
 	More  bool
 
-	h   *handle
+	h   *logfile.Handle
 	end int64 // Off+Len at the time of the read
 	log *Log
 	// segs are the log's segments as they were when it was read.
@@ -48,7 +49,7 @@ func (s *Slice) File() vfs.File {
 	if s.h == nil {
 		return nil
 	}
-	return s.h.file
+	return s.h.File
 }
 
 // AppendTo appends the bytes to dst, reading them from the file if they are not in memory.
@@ -61,7 +62,7 @@ func (s *Slice) AppendTo(dst []byte) ([]byte, error) {
 	}
 	n := len(dst)
 	dst = slices.Grow(dst, s.Len)[:n+s.Len]
-	if err := readFull(s.h.file, dst[n:], s.Off); err != nil {
+	if err := vfs.ReadFull(s.h.File, dst[n:], s.Off); err != nil {
 		return dst[:n], s.log.dir.fail(err)
 	}
 	return dst, nil
@@ -74,7 +75,7 @@ func (s *Slice) Fill(buf []byte, at int) error {
 		copy(buf, s.Mem[at:])
 		return nil
 	}
-	if err := readFull(s.h.file, buf, s.Off+int64(at)); err != nil {
+	if err := vfs.ReadFull(s.h.File, buf, s.Off+int64(at)); err != nil {
 		return s.log.dir.fail(err)
 	}
 	return nil
@@ -91,7 +92,7 @@ func (s *Slice) Aborted() ([]AbortedTxn, error) {
 // Release lets go of the file. Calling it again, or on the zero Slice, does nothing.
 func (s *Slice) Release() {
 	if s.h != nil {
-		s.h.releaseSlice(s.end)
+		s.h.ReleaseSlice(s.end)
 		s.h = nil
 	}
 	if s.released != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -15,7 +16,7 @@ func TestFailedFillIsAStorageError(t *testing.T) {
 	m, err := Open(Options{FS: disk, Dirs: []string{"a"}, NodeID: 1})
 	wantErr(t, err, nil)
 	defer m.Close(t.Context())
-	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, logconfig.Default())
 	wantErr(t, err, nil)
 	batch := testBatch(1, 1, 100)
 	_, err = l.AppendAsLeader(batch, AppendOptions{})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -25,7 +26,7 @@ func testBatch(n int, ts int64, valueLen int) []byte {
 
 func TestAppendReadRestart(t *testing.T) {
 	dir := t.TempDir()
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 64 << 10
 	open := func() *Manager {
 		m, err := Open(Options{Dirs: []string{dir}, NodeID: 1, Log: zerolog.New(zerolog.NewTestWriter(t)), Defaults: cfg})

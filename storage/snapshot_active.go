@@ -6,6 +6,9 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A producer snapshot at an offset says that the records, index entries and leader epochs below that offset are durable. Recovery and
@@ -21,7 +24,7 @@ func (m *Manager) snapshotLogs(d *logDir, _ time.Time) {
 	m.eachLog(d, func(l *Log) {
 		_ = l.snapshotActive() // an error has taken the directory offline, or the next round tries again
 	})
-	_ = m.checkpoint(d, recoveryPointFile) // likewise
+	_ = m.checkpoint(d, format.RecoveryPointFile) // likewise
 }
 
 // snapshotAfterAppends is snapshotActive for a log that grows quickly. Recovery trusts the snapshots of a log only if the checkpoint
@@ -31,7 +34,7 @@ func (l *Log) snapshotAfterAppends() error {
 		return err
 	}
 	l.dir.ckptMu.Lock()
-	known := l.dir.written[recoveryPointFile][l.tp] > 0
+	known := l.dir.written[format.RecoveryPointFile][l.tp] > 0
 	l.dir.ckptMu.Unlock()
 	if known || l.recoveryPoint.Load() == 0 {
 		return nil
@@ -42,7 +45,7 @@ func (l *Log) snapshotAfterAppends() error {
 func (l *Log) hasTailForSnapshot() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.tail.size-l.active.snapshotPos >= l.thresholds.leastTailBytes*int64(1+l.producers.count()/producersPerTail)
+	return l.tail.size-l.active.snapshotPos >= l.thresholds.leastTailBytes*int64(1+l.producers.Count()/producersPerTail)
 }
 
 // snapshotActive is snapshotTail for a tail that is worth a snapshot.
@@ -73,24 +76,24 @@ func (l *Log) snapshotTail() error {
 		return nil
 	}
 	s.finishTimes()
-	producers := l.producers.snapshot()
+	producers := l.producers.Snapshot()
 	l.mu.Unlock()
 
-	name, truncations := path.Join(l.path, fileName(end, snapshotSuffix)), l.truncationCount()
-	err = l.prepareSnapshot(s, name+tmpSuffix, producers)
+	name, truncations := path.Join(l.path, format.FileName(end, format.SnapshotSuffix)), l.truncationCount()
+	err = l.prepareSnapshot(s, name+format.TmpSuffix, producers)
 	if gone := l.alive(); gone != nil {
 		return gone
 	}
 	// A truncation has changed the records below end, and a roll writes a snapshot of its own.
 	if segs := *l.segs.Load(); err != nil || l.truncationCount() != truncations || segs[len(segs)-1] != s {
-		_ = l.fs.Remove(name + tmpSuffix) // otherwise the next start does
+		_ = l.fs.Remove(name + format.TmpSuffix) // otherwise the next start does
 		return err
 	}
 	if err := l.flushBelow(base, false); err != nil { // leader epochs, the topic id and earlier segments; usually there is nothing to do
 		return err
 	}
 	// The new name needs no fsync. If a power cut takes it, recovery only begins earlier.
-	if err := l.fs.Rename(name+tmpSuffix, name); err != nil {
+	if err := l.fs.Rename(name+format.TmpSuffix, name); err != nil {
 		return l.dir.failOpen(err)
 	}
 	l.mu.Lock()
@@ -110,7 +113,7 @@ func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 	}
 	f, err := l.files.Create(tmp)
 	if err == nil {
-		err = errors.Join(writeFull(f, producers, 0), f.Close())
+		err = errors.Join(vfs.WriteFull(f, producers, 0), f.Close())
 	}
 	if err != nil {
 		return l.dir.failOpen(err)
@@ -118,7 +121,7 @@ func (l *Log) prepareSnapshot(s *segment, tmp string, producers []byte) error {
 	if err := l.writeBackUnlocked(s); err != nil {
 		return err
 	}
-	for _, name := range []string{s.name(logSuffix), s.offsets.path, s.times.path, s.txns.path, tmp} {
+	for _, name := range []string{s.name(format.LogSuffix), s.offsets.Path, s.times.Path, s.txns.Path, tmp} {
 		if err := l.syncUnlocked(name); err != nil {
 			return err
 		}
@@ -155,7 +158,7 @@ func (l *Log) pruneSnapshots() error {
 		if baseOf(offset) == offset {
 			continue // the log has rolled just there
 		}
-		if err := l.fs.Remove(path.Join(l.path, fileName(offset, snapshotSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.fs.Remove(path.Join(l.path, format.FileName(offset, format.SnapshotSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.dir.failOpen(err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -138,7 +139,7 @@ func TestSnapshotsStayUntilTheHighWatermarkPassesALaterOne(t *testing.T) {
 		must(t, err)
 		var got []int64
 		for _, f := range files {
-			if offset, suffix, _ := parseFileName(f.Name); strings.HasPrefix(suffix, snapshotSuffix) {
+			if offset, suffix, _ := format.ParseFileName(f.Name); strings.HasPrefix(suffix, format.SnapshotSuffix) {
 				got = append(got, offset)
 			}
 		}
@@ -179,7 +180,7 @@ func TestRecoveryBeginsEarlierIfItMeetsDamageBelowTheSnapshot(t *testing.T) {
 		must(t, r.replicate())
 	}
 	must(t, r.l.snapshotActive())
-	spoilByte(t, r.mem, r.l.active.name(logSuffix), pos+magicAt)
+	spoilByte(t, r.mem, r.l.active.name(format.LogSuffix), pos+magicAt)
 	must(t, r.open(r.mem.KillClone()))
 	r.model.truncate(damaged)
 	must(t, r.model.compare(r.l))

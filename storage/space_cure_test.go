@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
@@ -33,11 +35,11 @@ func TestFullDirectoryCanAlwaysBeFreed(t *testing.T) {
 }
 
 func freeFullDirectory(t *testing.T, r *rand.Rand) {
-	v := newSmallVolume(t, DefaultReserve)
-	cfg := DefaultLogConfig()
+	v := newSmallVolume(t, space.DefaultReserve)
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = []int64{1 << 20, 1 << 30}[r.IntN(2)]
 	v.l.SetConfig(cfg)
-	internal := DefaultLogConfig()
+	internal := logconfig.Default()
 	internal.Internal, internal.Compact, internal.Delete = true, true, false
 	offsets, err := v.m.CreateLog(TopicPartition{Topic: "offsets"}, TopicID{2}, internal)
 	must(t, err)
@@ -89,10 +91,10 @@ func freeFullDirectory(t *testing.T, r *rand.Rand) {
 }
 
 func TestRollsBeforeMarkersShareALimit(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	var logs []*Log
 	for v.l.Full() == nil {
-		l, err := v.m.CreateLog(TopicPartition{Topic: "t", Partition: int32(len(logs))}, TopicID{2}, DefaultLogConfig())
+		l, err := v.m.CreateLog(TopicPartition{Topic: "t", Partition: int32(len(logs))}, TopicID{2}, logconfig.Default())
 		must(t, err)
 		if _, err := l.AppendAsLeader(testBatch(1, v.now.UnixMilli(), 200_000), AppendOptions{Version: 9}); err == nil {
 			logs = append(logs, l)
@@ -105,13 +107,5 @@ func TestRollsBeforeMarkersShareALimit(t *testing.T) {
 	}
 	if rolls == 0 || rolls*rollOverhead > smallReserve/16 {
 		t.Errorf("%d of %d logs have rolled", rolls, len(logs))
-	}
-}
-
-func TestSpaceLevelsAreInOrder(t *testing.T) {
-	for reserve := int64(1 << 10); reserve < 1<<40; reserve += reserve / 7 {
-		if l := levelsOf(reserve); reserve <= l.copies || l.copies <= l.appends || l.appends <= l.last || l.appends >= 2*halfReserveFile(reserve) {
-			t.Errorf("a reserve of %d bytes: %+v", reserve, l)
-		}
 	}
 }

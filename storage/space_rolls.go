@@ -18,17 +18,17 @@ const rollOverhead = 16 << 10
 
 // sealBytes estimates what a roll of the active segment writes. Under mu.
 func (s *segment) sealBytes() int64 {
-	return int64(s.offsets.unwritten()+s.times.unwritten()) + rollOverhead
+	return int64(s.offsets.Unwritten()+s.times.Unwritten()) + rollOverhead
 }
 
 // rollsBeforeMarker says whether records begin with a marker that belongs in a new segment because the directory is full.
 // Under mu.
 func (l *Log) rollsBeforeMarker(records []byte, cfg *LogConfig) bool {
-	if !l.dir.space.measured().Full || cfg.Internal || l.tail.size < 8*rollOverhead {
+	if !l.dir.space.Measured().Full || cfg.Internal || l.tail.size < 8*rollOverhead {
 		return false
 	}
 	first, _, err := protocol.NextBatch(records)
-	return err == nil && first.IsControl() && l.active.sealBytes() <= l.dir.space.bytesForRolls()
+	return err == nil && first.IsControl() && l.active.sealBytes() <= l.dir.space.BytesForRolls()
 }
 
 // compactInternalLogs has the cleaner take back the space that the coordinators' writes take in a full directory.
@@ -41,18 +41,18 @@ func (m *Manager) compactInternalLogs(d *logDir, now time.Time) {
 		}
 	})
 	if found {
-		m.cleaner.wakeUp()
+		m.cleaner.WakeUp()
 	}
 }
 
 // rollIfMostlyActive rolls an active segment that is more than half of its log, which makes the log due for the cleaner. If the
 // cleaner frees nothing, each roll therefore takes twice as long to come.
 func (l *Log) rollIfMostlyActive(now time.Time) error {
-	s := l.dir.space.measured()
+	s := l.dir.space.Measured()
 	l.mu.Lock()
 	size, cost := l.tail.size, l.active.sealBytes()
 	l.mu.Unlock()
-	if !s.Full || size < max(s.ReserveBytes/512, rollOverhead) || 2*size <= l.Size() || cost > s.aboveLastLevel() {
+	if !s.Full || size < max(s.ReserveBytes/512, rollOverhead) || 2*size <= l.Size() || cost > s.AboveLastLevel() {
 		return nil
 	}
 	l.housekeepingMu.Lock()

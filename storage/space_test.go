@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -38,7 +41,7 @@ func newSmallVolume(t *testing.T, minFree int64) *smallVolume {
 func (v *smallVolume) open(minFree int64) {
 	v.t.Helper()
 	v.disk = vfs.NewFaulty(v.mem, nil)
-	ReleaseReserves(v.disk, []string{"/d"})
+	space.ReleaseReserves(v.disk, []string{"/d"})
 	m, err := Open(Options{
 		FS: v.disk, Dirs: []string{"/d"}, NodeID: 7, Now: func() time.Time { return v.now },
 		Space: SpaceLimits{MinFreeBytes: minFree, HighPercent: 50},
@@ -48,7 +51,7 @@ func (v *smallVolume) open(minFree int64) {
 	must(v.t, m.StampBrokerEpoch(m.Stamp().BrokerEpoch+1))
 	must(v.t, m.DirErr("/d"))
 	v.m = m
-	v.l, err = m.CreateLog(smallLog, TopicID{1}, DefaultLogConfig())
+	v.l, err = m.CreateLog(smallLog, TopicID{1}, logconfig.Default())
 	must(v.t, err)
 	m.started.Store(true) // as Start does; the test calls Tick in place of the background loop
 	v.tick()
@@ -112,7 +115,7 @@ func TestFullDirectoryAcceptsRecordsAfterADeletion(t *testing.T) {
 	for name, free := range map[string]func(*smallVolume){
 		"topic": func(v *smallVolume) {
 			must(v.t, v.m.DeleteLog(smallLog))
-			l, err := v.m.CreateLog(smallLog, TopicID{2}, DefaultLogConfig())
+			l, err := v.m.CreateLog(smallLog, TopicID{2}, logconfig.Default())
 			must(v.t, err)
 			v.l = l
 		},
@@ -124,7 +127,7 @@ func TestFullDirectoryAcceptsRecordsAfterADeletion(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := newSmallVolume(t, DefaultReserve)
+			v := newSmallVolume(t, space.DefaultReserve)
 			if s := v.m.Space("/d"); s.Full || s.High || s.ReserveBytes != smallReserve || s.FreeBytes <= v.usable() {
 				t.Fatalf("an empty directory with its reserve file: %+v", s)
 			}
@@ -146,7 +149,7 @@ func TestFullDirectoryAcceptsRecordsAfterADeletion(t *testing.T) {
 }
 
 func TestFullDirectoryStaysFullUntilTwiceTheReserveIsFree(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	v.fill(Client)
 	for _, c := range []struct {
 		added int64
@@ -163,7 +166,7 @@ func TestFullDirectoryStaysFullUntilTwiceTheReserveIsFree(t *testing.T) {
 func TestStartWithNoFreeByte(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		t.Run(fmt.Sprint("clean=", clean), func(t *testing.T) {
-			v := newSmallVolume(t, DefaultReserve)
+			v := newSmallVolume(t, space.DefaultReserve)
 			v.fill(Client)
 			end := v.l.LogEndOffset()
 			for range 5 { // the other program takes whatever the running broker releases
@@ -176,7 +179,7 @@ func TestStartWithNoFreeByte(t *testing.T) {
 			}
 			v.mem = v.mem.KillClone()
 			v.exhaust()
-			v.open(DefaultReserve)
+			v.open(space.DefaultReserve)
 			if v.l.LogEndOffset() != end || v.l.Full() == nil {
 				t.Fatalf("the log ends at %d, not %d: %+v", v.l.LogEndOffset(), end, v.m.Space("/d"))
 			}
@@ -186,7 +189,7 @@ func TestStartWithNoFreeByte(t *testing.T) {
 }
 
 func TestWriteWithoutSpaceIsRepeatedWithTheReserveFile(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	v.exhaust()
 	must(t, v.append(Coordinator))
 	if v.l.Full() == nil {
@@ -205,7 +208,7 @@ func TestExhaustedVolumeLosesNothing(t *testing.T) {
 	end := v.l.LogEndOffset()
 	v.now = v.now.Add(time.Hour)
 	v.tick()
-	if err := v.l.Flush(); !lacksSpace(err) || v.l.Err() != nil {
+	if err := v.l.Flush(); !space.Lacking(err) || v.l.Err() != nil {
 		t.Fatalf("flush: %v; the directory: %v", err, v.l.Err())
 	}
 	v.mem.SetCapacity(2 * smallCapacity)
@@ -227,7 +230,7 @@ func TestQuotaKeepsADirectoryFullForAWhile(t *testing.T) {
 	if v.tick(); v.l.Full() == nil {
 		t.Error("the directory has space again at once")
 	}
-	v.now = v.now.Add(quotaPause)
+	v.now = v.now.Add(space.QuotaPause)
 	v.tick()
 	must(t, v.append(Client))
 	v.readsAll()
@@ -243,7 +246,7 @@ func TestSyncWithoutSpaceFailsTheDirectory(t *testing.T) {
 }
 
 func TestCleanerUsesOnlyHalfOfTheReserve(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	cfg := v.l.Config()
 	cfg.SegmentBytes, cfg.Compact, cfg.Delete = 1<<20, true, false
 	v.l.SetConfig(cfg)
@@ -263,7 +266,7 @@ func TestCleanerUsesOnlyHalfOfTheReserve(t *testing.T) {
 
 // A segment that is being sent is cut by copying what stays.
 func TestTruncationWaitsForReadersIfNoCopyFits(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	for v.l.Full() == nil {
 		_, err := v.l.AppendAsLeader(testBatch(1, v.now.UnixMilli(), 30_000), AppendOptions{Version: 9})
 		must(t, err)
@@ -293,7 +296,7 @@ func TestTruncationWaitsForSpaceForItsCheckpoints(t *testing.T) {
 		must(t, r.deleteRecords())
 		must(t, r.replicate())
 		must(t, r.l.Flush())
-		must(t, r.m.checkpoint(r.l.dir, recoveryPointFile))
+		must(t, r.m.checkpoint(r.l.dir, format.RecoveryPointFile))
 		start, end := r.l.LogStartOffset(), r.l.LogEndOffset()
 		r.faulty.SetRule(vfs.FailNth(0, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpWrite))
 		err := cut(r.l)
@@ -325,14 +328,6 @@ func TestLogIsEmptiedWithoutSpace(t *testing.T) {
 	}
 }
 
-func TestDefaultReserve(t *testing.T) {
-	for total, want := range map[int64]int64{32 << 20: 8 << 20, 64 << 20: 16 << 20, 2000 << 20: 100 << 20, 1 << 40: 256 << 20} {
-		if got := (SpaceLimits{MinFreeBytes: DefaultReserve}).reserve(total); got != want {
-			t.Errorf("a volume of %d bytes has a reserve of %d, want %d", total, got, want)
-		}
-	}
-}
-
 func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 	mem := vfs.NewMem()
 	disk := vfs.NewFaulty(mem, nil)
@@ -343,7 +338,7 @@ func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 	must(t, l.Flush())
 	m.AwaitIdle()
 	disk.SetRule(func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, timesSuffix) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, format.TimesSuffix) {
 			return &vfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
@@ -355,14 +350,14 @@ func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 	must(t, l.Flush())
 	segs := *l.segs.Load()
 	for _, s := range segs[:len(segs)-1] {
-		if file, err := mem.Stat(s.name(timesSuffix)); err != nil || file.Size == 0 && s.size.Load() > 0 {
+		if file, err := mem.Stat(s.name(format.TimesSuffix)); err != nil || file.Size == 0 && s.size.Load() > 0 {
 			t.Errorf("the next flush has not written the time index of segment %d: %v", s.base, err)
 		}
 	}
 }
 
 func TestTheCleanersCopyMakesNoDirectoryFull(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
+	v := newSmallVolume(t, space.DefaultReserve)
 	cfg := v.l.Config()
 	cfg.SegmentBytes, cfg.Compact, cfg.Delete = 1<<20, true, false
 	v.l.SetConfig(cfg)
@@ -381,8 +376,8 @@ func TestTheCleanersCopyMakesNoDirectoryFull(t *testing.T) {
 }
 
 func TestPreallocatedSegmentsKeepNoDirectoryFull(t *testing.T) {
-	v := newSmallVolume(t, DefaultReserve)
-	cfg := DefaultLogConfig()
+	v := newSmallVolume(t, space.DefaultReserve)
+	cfg := logconfig.Default()
 	cfg.SegmentBytes, cfg.Preallocate = smallReserve*3/4, true
 	for n := range int32(6) {
 		l, err := v.m.CreateLog(TopicPartition{Topic: "sparse", Partition: n}, TopicID{2}, cfg)

@@ -1,141 +1,14 @@
 package storage
 
 import (
-	"bytes"
+	"context"
 	"errors"
-	"fmt"
-	"hash/crc32"
-	"io/fs"
-	"path"
 	"slices"
 	"sync"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/space"
 )
-
-// stampFile has the Stamp of a log directory.
-const stampFile = "gregor.stamp"
-
-const (
-	// The file has two slots of one disk sector each, which are overwritten in turn. So a new stamp needs no free space, and a
-	// write that a power cut tears leaves the previous stamp.
-	stampSlots     = 2
-	stampSlotBytes = 512
-	stampFormat    = "sequence=%d broker.epoch=%d metadata.write=%d"
-)
-
-// Stamp says how recently a log directory was part of its cluster. The cluster compares the stamp with the metadata, and so
-// notices a disk that was replaced or restored from a snapshot, and metadata that was restored. Zero means unknown.
-type Stamp struct {
-	// BrokerEpoch is the last epoch that the broker was granted while it had the directory.
-	BrokerEpoch int64
-	// MetadataWrite is the number of the last controller write that the broker is known to have applied.
-	MetadataWrite int64
-}
-
-// dirStamp is the stamp of one log directory. Its stamp is zero until it is read.
-type dirStamp struct {
-	dir openedDir
-	// writing is held during a write. mu is never held during I/O, so that a stalled disk does not block readers.
-	writing sync.Mutex
-	mu      sync.Mutex
-	slot    stampSlot
-}
-
-// stampSlot is one version of a stamp. The slot with the highest sequence is valid; sequence 0 stands for no file.
-type stampSlot struct {
-	sequence int64
-	Stamp
-}
-
-// get returns the stamp that the disk has.
-func (s *dirStamp) get() Stamp { return s.current().Stamp }
-
-func (s *dirStamp) current() stampSlot {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.slot
-}
-
-func (s *dirStamp) set(slot stampSlot) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.slot = slot
-}
-
-// encodeFile returns a new file, which has the stamp in all slots.
-func (s stampSlot) encodeFile() []byte { return bytes.Repeat(s.format(), stampSlots) }
-
-// position is where the slot belongs in the file.
-func (s stampSlot) position() int64 { return s.sequence % stampSlots * stampSlotBytes }
-
-// format returns the bytes of the slot.
-func (s stampSlot) format() []byte {
-	text := fmt.Appendf(nil, stampFormat, s.sequence, s.BrokerEpoch, s.MetadataWrite)
-	text = fmt.Appendf(text, " crc=%08x", crc32.ChecksumIEEE(text))
-	return fmt.Appendf(nil, "%-*s\n", stampSlotBytes-1, text)
-}
-
-// parseStamp returns the newest intact slot of a stamp file, or the zero value if no slot is intact.
-func parseStamp(data []byte) (newest stampSlot) {
-	for n := 0; n < stampSlots && len(data) >= stampSlotBytes; n, data = n+1, data[stampSlotBytes:] {
-		var s stampSlot
-		text := data[:stampSlotBytes]
-		_, err := fmt.Sscanf(string(text), stampFormat, &s.sequence, &s.BrokerEpoch, &s.MetadataWrite)
-		if err == nil && bytes.Equal(s.format(), text) && s.sequence > newest.sequence {
-			newest = s
-		}
-	}
-	return newest
-}
-
-func newStampFile(dir openedDir) *dirStamp { return &dirStamp{dir: dir} }
-
-// read loads the stamp. A damaged file counts as a missing one.
-func (s *dirStamp) read() error {
-	data, err := readFile(s.dir.fs, s.name(), smallFileLimit)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !isCorrupt(err) {
-		return err
-	}
-	s.set(parseStamp(data))
-	return nil
-}
-
-func (s *dirStamp) name() string { return path.Join(s.dir.path, stampFile) }
-
-// write changes the stamp durably.
-func (s *dirStamp) write(change func(*Stamp)) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if err := s.dir.err(); err != nil {
-		return err
-	}
-	old := s.current()
-	next := stampSlot{sequence: old.sequence + 1, Stamp: old.Stamp}
-	if change(&next.Stamp); next.Stamp == old.Stamp {
-		return nil
-	}
-	var err error
-	if old.sequence == 0 {
-		err = writeFileAtomic(s.dir.fs, s.name(), next.encodeFile())
-	} else {
-		err = s.overwrite(next)
-	}
-	if err != nil {
-		return s.dir.fail(err)
-	}
-	s.set(next)
-	return nil
-}
-
-func (s *dirStamp) overwrite(slot stampSlot) error {
-	f, err := s.dir.fs.OpenOrCreate(s.name())
-	if err != nil {
-		return err
-	}
-	if err = writeFull(f, slot.format(), slot.position()); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
 
 // Stamp combines the stamps of the usable log directories. MetadataWrite is the highest of all. BrokerEpoch is the lowest of the
 // directories that have been in use, so it also holds for a log that a restored disk lacks. An empty directory that was added to
@@ -148,7 +21,7 @@ func (m *Manager) Stamp() (all Stamp) {
 		if d.err() != nil {
 			continue
 		}
-		s := d.stamp.get()
+		s := d.stamp.Get()
 		all.MetadataWrite = max(all.MetadataWrite, s.MetadataWrite)
 		if d.wasInUse || d.logs > 0 || s.BrokerEpoch > 0 {
 			epochs = append(epochs, s.BrokerEpoch)
@@ -164,7 +37,7 @@ func (m *Manager) Stamp() (all Stamp) {
 func (m *Manager) LogsByStamp() map[int64][]*Log {
 	lowest, logs := m.Stamp().BrokerEpoch, map[int64][]*Log{}
 	for _, l := range m.Logs() {
-		if epoch := l.dir.stamp.get().BrokerEpoch; epoch > lowest && l.dir.err() == nil {
+		if epoch := l.dir.stamp.Get().BrokerEpoch; epoch > lowest && l.dir.err() == nil {
 			logs[epoch] = append(logs[epoch], l)
 		}
 	}
@@ -176,13 +49,13 @@ func (m *Manager) LogsByStamp() map[int64][]*Log {
 // checkpoint is written.
 func (m *Manager) inheritLowestStamp(d *logDir, lowest int64) error {
 	received := func(l *Log) bool {
-		_, listed := d.written[highWatermarkFile][l.tp]
+		_, listed := d.written[format.HighWatermarkFile][l.tp]
 		return l.dir == d && (!listed || d.clean && l.shortened)
 	}
-	if d.stamp.get().BrokerEpoch <= lowest || !slices.ContainsFunc(m.all(), received) {
+	if d.stamp.Get().BrokerEpoch <= lowest || !slices.ContainsFunc(m.all(), received) {
 		return nil
 	}
-	return d.stamp.write(func(s *Stamp) { s.BrokerEpoch = lowest })
+	return d.stamp.Write(func(s *Stamp) { s.BrokerEpoch = lowest })
 }
 
 // StampBrokerEpoch syncs the epoch into every usable log directory. The broker must not serve in that epoch before the call has
@@ -193,8 +66,8 @@ func (m *Manager) StampBrokerEpoch(epoch int64) error {
 	var wg sync.WaitGroup
 	for i, d := range m.dirs {
 		wg.Go(func() {
-			err := d.stamp.write(func(s *Stamp) { s.BrokerEpoch = epoch })
-			if lacksSpace(err) {
+			err := d.stamp.Write(func(s *Stamp) { s.BrokerEpoch = epoch })
+			if space.Lacking(err) {
 				_ = d.fail(err) // waiting for space would keep the broker from serving its other directories
 			}
 			if d.err() == nil {
@@ -204,4 +77,95 @@ func (m *Manager) StampBrokerEpoch(epoch int64) error {
 	}
 	wg.Wait()
 	return errors.Join(errs...)
+}
+
+// writeStamper raises Stamp.MetadataWrite in the background. Each directory has a goroutine while it is behind, so that a
+// stalled disk holds up neither the caller nor the other directories, and many raises cost one sync.
+type writeStamper struct {
+	mu     sync.Mutex
+	wanted int64
+	busy   map[*logDir]bool
+	// progress is closed when a directory has finished a write; nil while nobody waits.
+	progress chan struct{}
+	closed   bool
+	running  sync.WaitGroup
+}
+
+// MetadataWrite is the highest number of a metadata write that a usable log directory has on disk.
+func (m *Manager) MetadataWrite() (number int64) {
+	for _, d := range m.dirs {
+		if d.err() == nil {
+			number = max(number, d.stamp.Get().MetadataWrite)
+		}
+	}
+	return number
+}
+
+// MetadataWrite is the number that the log's own directory has on disk.
+func (l *Log) MetadataWrite() int64 { return l.dir.stamp.Get().MetadataWrite }
+
+// RaiseMetadataWrite has every usable log directory stamped with at least this number. It does not block. A directory that
+// cannot be written for the moment is tried again at the next call.
+func (m *Manager) RaiseMetadataWrite(number int64) {
+	s := &m.stamper
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = max(s.wanted, number)
+	for _, d := range m.dirs {
+		if s.closed || s.busy[d] || d.err() != nil || d.stamp.Get().MetadataWrite >= s.wanted {
+			continue
+		}
+		if s.busy == nil {
+			s.busy = map[*logDir]bool{}
+		}
+		s.busy[d] = true
+		wanted := s.wanted
+		s.running.Go(func() { s.stamp(d, wanted) })
+	}
+}
+
+// stamp writes until the directory has the wanted number, or a write fails.
+func (s *writeStamper) stamp(d *logDir, number int64) {
+	for again := true; again; {
+		err := d.stamp.Write(func(stamp *Stamp) { stamp.MetadataWrite = max(stamp.MetadataWrite, number) })
+		s.mu.Lock()
+		again = err == nil && s.wanted > number
+		s.busy[d], number = again, s.wanted
+		if s.progress != nil {
+			close(s.progress)
+			s.progress = nil
+		}
+		s.mu.Unlock()
+	}
+}
+
+// AwaitMetadataWrite is RaiseMetadataWrite, and returns when one directory has the number. One is enough, because a start
+// goes by the highest stamp.
+func (m *Manager) AwaitMetadataWrite(ctx context.Context, number int64) error {
+	m.RaiseMetadataWrite(number)
+	s := &m.stamper
+	for {
+		s.mu.Lock()
+		if s.progress == nil {
+			s.progress = make(chan struct{})
+		}
+		progress := s.progress
+		s.mu.Unlock()
+		if m.MetadataWrite() >= number {
+			return nil
+		}
+		select {
+		case <-progress:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// stop waits for the stamps that were asked for.
+func (s *writeStamper) stop() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.running.Wait()
 }

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -50,13 +52,13 @@ func TestStampOfSeveralDirectories(t *testing.T) {
 	})
 	expect("the same disks", Stamp{5, 50}, "/a", "/b")
 	expect("an added empty disk", Stamp{5, 50}, "/c", "/a", "/b")
-	must(t, Format(files, "/d", Identity{ClusterID: "stamps", NodeID: 1}))
+	must(t, logdir.Format(files, "/d", logdir.Identity{ClusterID: "stamps", NodeID: 1}))
 	expect("an added formatted disk", Stamp{5, 50}, "/a", "/b", "/d")
 	withStampedDirs(t, files, []string{"/a"}, func(m *Manager) { stamp(m, 7) })
 	expect("a disk that missed a run", Stamp{5, 70}, "/a", "/b")
 	withStampedDirs(t, files, []string{"/a", "/b"}, func(m *Manager) { stamp(m, 2) })
 	expect("a lower epoch from another metadata store", Stamp{2, 70}, "/a", "/b")
-	if err := files.Remove(path.Join("/b", stampFile)); err != nil {
+	if err := files.Remove(path.Join("/b", format.StampFile)); err != nil {
 		t.Fatal(err)
 	}
 	expect("a removed stamp", Stamp{0, 70}, "/a", "/b")
@@ -70,21 +72,21 @@ func TestStampHoldsOnlyForTheLogsThatItsDirectoryHad(t *testing.T) {
 	}{
 		"no change":                            {func(vfs.FS) error { return nil }, "5 map[]"},
 		"a log is moved between current disks": {func(files vfs.FS) error { return files.Rename("/b/t-1", "/a/t-1") }, "5 map[]"},
-		"a restored disk":                      {func(files vfs.FS) error { return files.Remove("/b/" + stampFile) }, "0 map[5:[0 2]]"},
+		"a restored disk":                      {func(files vfs.FS) error { return files.Remove("/b/" + format.StampFile) }, "0 map[5:[0 2]]"},
 		"a restored disk without its log": {func(files vfs.FS) error {
-			return errors.Join(files.Remove("/b/"+stampFile), files.RemoveAll("/b/t-1"))
+			return errors.Join(files.Remove("/b/"+format.StampFile), files.RemoveAll("/b/t-1"))
 		}, "0 map[5:[0 2]]"},
 		"a log is moved off a restored disk": {func(files vfs.FS) error {
-			return errors.Join(files.Remove("/b/"+stampFile), files.Rename("/b/t-1", "/a/t-1"))
+			return errors.Join(files.Remove("/b/"+format.StampFile), files.Rename("/b/t-1", "/a/t-1"))
 		}, "0 map[5:[2]]"},
 		"a log is replaced by a shorter copy": {func(files vfs.FS) error {
-			return errors.Join(files.Remove("/b/"+stampFile), files.Remove("/a/t-0/"+fileName(0, logSuffix)))
+			return errors.Join(files.Remove("/b/"+format.StampFile), files.Remove("/a/t-0/"+format.FileName(0, format.LogSuffix)))
 		}, "0 map[5:[2]]"},
 	} {
 		files, dirs := vfs.NewMem(), []string{"/a", "/b", "/c"}
 		withStampedDirs(t, files, dirs, func(m *Manager) {
 			for n, dir := range dirs {
-				l, err := m.CreateLogIn(dir, TopicPartition{Topic: "t", Partition: int32(n)}, TopicID{1}, DefaultLogConfig())
+				l, err := m.CreateLogIn(dir, TopicPartition{Topic: "t", Partition: int32(n)}, TopicID{1}, logconfig.Default())
 				must(t, err)
 				_, err = l.AppendAsFollower(protocol.AppendBatch(nil, protocol.BatchParams{}, []protocol.Record{{}}), 0)
 				must(t, err)
@@ -117,31 +119,6 @@ func TestDirectoryThatCannotBeStampedGoesOffline(t *testing.T) {
 		}
 		if a, b := m.DirErr("/a"), m.DirErr("/b"); (a == nil) == (b == nil) || m.Stamp().BrokerEpoch != 3 {
 			t.Errorf("directories %v and %v, stamp %+v", a, b, m.Stamp())
-		}
-	})
-}
-
-func TestTornStampKeepsThePreviousOne(t *testing.T) {
-	previous, older, next := stampSlot{9, Stamp{40, 7}}, stampSlot{8, Stamp{30, 7}}, stampSlot{10, Stamp{41, 1234}}
-	for written := range stampSlotBytes + 1 {
-		data := append(older.format(), previous.format()...)
-		copy(data, next.format()[:written])
-		want := previous
-		if bytes.HasPrefix(data, next.format()) {
-			want = next
-		}
-		if got := parseStamp(data); got != want {
-			t.Fatalf("after %d bytes: %+v, want %+v", written, got, want)
-		}
-	}
-}
-
-func FuzzStamp(f *testing.F) {
-	f.Add(append(stampSlot{2, Stamp{3, 4}}.format(), stampSlot{1, Stamp{3, 0}}.format()...))
-	f.Add([]byte("sequence=1"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if s := parseStamp(data); s != (stampSlot{}) && !bytes.Contains(data, s.format()) {
-			t.Errorf("%+v is not in the file", s)
 		}
 	})
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // StartOver leaves the log empty at offset 0, and logs the reason. With keepStray the whole log becomes a stray. Unlike the stray of a
@@ -36,8 +39,8 @@ func (l *Log) becomeStray() (stray string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	name := path.Join(stray, partitionMetaFile)
-	if err := renameDurably(l.fs, name+tmpSuffix, name); err != nil {
+	name := path.Join(stray, format.PartitionMetaFile)
+	if err := vfs.RenameDurably(l.fs, name+format.TmpSuffix, name); err != nil {
 		return "", l.dir.fail(err)
 	}
 	l.strayMade(stray)
@@ -52,12 +55,12 @@ func (l *Log) copyStateTo(stray string) error {
 		return err
 	}
 	for _, f := range files {
-		if _, suffix, _ := parseFileName(f.Name); suffix != snapshotSuffix && f.Name != epochFile && f.Name != compactionFile {
+		if _, suffix, _ := format.ParseFileName(f.Name); suffix != format.SnapshotSuffix && f.Name != format.EpochFile && f.Name != format.CompactionFile {
 			continue
 		}
-		data, err := readFile(l.files, path.Join(l.path, f.Name), 1<<31)
+		data, err := format.ReadFile(l.files, path.Join(l.path, f.Name), 1<<31)
 		if err == nil {
-			err = writeFileAtomic(l.files, path.Join(stray, f.Name), data)
+			err = vfs.WriteFileAtomic(l.files, path.Join(stray, f.Name), data)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -66,5 +69,5 @@ func (l *Log) copyStateTo(stray string) error {
 	if err := l.offsetsToSave().writeToStray(l.files, stray); err != nil {
 		return err
 	}
-	return writeFileAtomic(l.files, path.Join(stray, partitionMetaFile+tmpSuffix), formatPartitionMeta(l.ID()))
+	return vfs.WriteFileAtomic(l.files, path.Join(stray, format.PartitionMetaFile+format.TmpSuffix), format.EncodePartitionMeta(l.ID()))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -35,11 +36,11 @@ func (m *Manager) resolveMoves(entries map[*logDir][]vfs.Info) error {
 				}
 				continue
 			}
-			tp, ok := parseLogDir(e.Name)
+			tp, ok := format.ParseLogDir(e.Name)
 			if !ok || !e.Dir {
 				continue
 			}
-			homes[tp] = append(homes[tp], logHome{dir: d, link: e.Link, movedTo: m.readMark(d, tp, movedToFile)})
+			homes[tp] = append(homes[tp], logHome{dir: d, link: e.Link, movedTo: m.readMark(d, tp, format.MovedToFile)})
 		}
 	}
 	for tp, found := range homes {
@@ -88,7 +89,7 @@ func onceEach(tp TopicPartition, found []logHome, entries map[*logDir][]vfs.Info
 func (m *Manager) oneHome(tp TopicPartition, found []logHome, entries map[*logDir][]vfs.Info) (logHome, error) {
 	several := len(found) > 1
 	usable := func(h logHome) bool {
-		if h.dir.err() == nil && several && !isLog(h.dir.fs, path.Join(h.dir.path, tp.String())) {
+		if h.dir.err() == nil && several && !format.IsLog(h.dir.fs, path.Join(h.dir.path, tp.String())) {
 			leaveOut(tp, h.dir, entries)
 			return false
 		}
@@ -102,7 +103,7 @@ func (m *Manager) oneHome(tp TopicPartition, found []logHome, entries map[*logDi
 	}
 	for i := range found {
 		if len(found) > 1 || m.anyOffline() { // else it does not matter
-			found[i].movedFrom = m.readMark(found[i].dir, tp, movedFromFile)
+			found[i].movedFrom = m.readMark(found[i].dir, tp, format.MovedFromFile)
 		}
 	}
 	for len(found) > 1 {
@@ -128,7 +129,7 @@ func (m *Manager) oneHome(tp TopicPartition, found []logHome, entries map[*logDi
 			Msg("resolved a move between log directories that was interrupted by a shutdown")
 		m.setAside(tp, found[loser].dir, entries)
 		if w := &found[1-loser]; w.movedFrom == found[loser].dir.id.String() {
-			m.removeMark(tp, w.dir, movedFromFile)
+			m.removeMark(tp, w.dir, format.MovedFromFile)
 			w.movedFrom = "" // it has done its work, even if that directory failed just now
 		}
 		found = slices.Delete(found, loser, loser+1)
@@ -152,8 +153,8 @@ func (h logHome) loses(other logHome) bool {
 // setAside renames a log's directory for removal. Where that fails the directory goes offline.
 func (m *Manager) setAside(tp TopicPartition, d *logDir, entries map[*logDir][]vfs.Info) {
 	m.deleteID++
-	to := m.outName(&Log{tp: tp, dir: d}, deleteDirSuffix, m.deleteID)
-	if err := renameDurably(d.fs, path.Join(d.path, tp.String()), to); err != nil {
+	to := m.outName(&Log{tp: tp, dir: d}, format.DeleteDirSuffix, m.deleteID)
+	if err := vfs.RenameDurably(d.fs, path.Join(d.path, tp.String()), to); err != nil {
 		_ = d.fail(err) // the caller loads nothing from it then
 	}
 	m.removeLater(d, to, m.opts.Now().Add(time.Duration(m.opts.Defaults.FileDeleteDelayMs)*time.Millisecond))
@@ -166,7 +167,7 @@ func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDi
 		return
 	}
 	to := m.strayName(d, tp)
-	if err := renameDurably(d.fs, path.Join(d.path, tp.String()), to); err != nil {
+	if err := vfs.RenameDurably(d.fs, path.Join(d.path, tp.String()), to); err != nil {
 		_ = d.fail(err) // the caller loads nothing from it then
 		return
 	}
@@ -177,9 +178,9 @@ func (m *Manager) setAsideStray(tp TopicPartition, d *logDir, entries map[*logDi
 // isOutdated says whether the log in a gives way to the partition's log in b. Logs of two topics cannot be compared. The topic was then
 // created again while one log was out of reach, so the log that was in service last stays.
 func isOutdated(tp TopicPartition, a, b *logDir) bool {
-	x, y := storedID(a.fs, path.Join(a.path, tp.String())), storedID(b.fs, path.Join(b.path, tp.String()))
+	x, y := format.StoredID(a.fs, path.Join(a.path, tp.String())), format.StoredID(b.fs, path.Join(b.path, tp.String()))
 	order := slices.Compare(lastInService(a, tp), lastInService(b, tp))
-	lostStamp := (a.stamp.get().BrokerEpoch == 0) != (b.stamp.get().BrokerEpoch == 0) // an operator has removed one
+	lostStamp := (a.stamp.Get().BrokerEpoch == 0) != (b.stamp.Get().BrokerEpoch == 0) // an operator has removed one
 	if twoTopics := x != y && x != (TopicID{}) && y != (TopicID{}); twoTopics && order != 0 && !lostStamp {
 		return order < 0
 	}
@@ -188,8 +189,8 @@ func isOutdated(tp TopicPartition, a, b *logDir) bool {
 
 // lastInService orders logs by the stamps of their directories, and then by whether the directory's checkpoint still has the log.
 func lastInService(d *logDir, tp TopicPartition) []int64 {
-	stamp, checkpointed := d.stamp.get(), int64(0)
-	if _, ok := d.written[recoveryPointFile][tp]; ok {
+	stamp, checkpointed := d.stamp.Get(), int64(0)
+	if _, ok := d.written[format.RecoveryPointFile][tp]; ok {
 		checkpointed = 1
 	}
 	return []int64{stamp.BrokerEpoch, stamp.MetadataWrite, checkpointed}
@@ -212,7 +213,7 @@ func lastOf(d *logDir, tp TopicPartition) [3]int64 {
 	}
 	files, _ := d.fs.List(dir) // what cannot be listed loses
 	for _, f := range files {
-		if base, suffix, ok := parseFileName(f.Name); ok && suffix == logSuffix && base > last[1] {
+		if base, suffix, ok := format.ParseFileName(f.Name); ok && suffix == format.LogSuffix && base > last[1] {
 			last[1], last[2] = base, f.Size
 		}
 	}
@@ -221,12 +222,12 @@ func lastOf(d *logDir, tp TopicPartition) [3]int64 {
 
 // storedEpochs returns the leader epochs of a log that is not loaded, or none if the file cannot be read.
 func storedEpochs(fsys vfs.FS, dir string) []EpochStart {
-	name := path.Join(dir, epochFile)
-	data, err := readFile(fsys, name, smallFileLimit)
+	name := path.Join(dir, format.EpochFile)
+	data, err := format.ReadFile(fsys, name, format.SmallFileLimit)
 	if err != nil {
 		return nil
 	}
-	epochs, _ := parseEpochs(name, data)
+	epochs, _ := format.ParseEpochs(name, data)
 	return epochs
 }
 
@@ -246,10 +247,10 @@ func (m *Manager) judgeAlone(tp TopicPartition, h logHome, entries map[*logDir][
 		return
 	}
 	if h.movedTo != "" {
-		m.removeMark(tp, h.dir, movedToFile)
+		m.removeMark(tp, h.dir, format.MovedToFile)
 	}
 	if h.movedFrom != "" {
-		m.removeMark(tp, h.dir, movedFromFile)
+		m.removeMark(tp, h.dir, format.MovedFromFile)
 	}
 }
 
@@ -265,7 +266,7 @@ func (m *Manager) anyOffline() bool {
 
 // removeMark removes a mark of a Move durably. If it cannot, the directory is offline: the caller loads nothing from it then.
 func (m *Manager) removeMark(tp TopicPartition, d *logDir, file string) {
-	if err := removeDurably(d.fs, path.Join(d.path, tp.String(), file)); err != nil {
+	if err := vfs.RemoveDurably(d.fs, path.Join(d.path, tp.String(), file)); err != nil {
 		_ = d.fail(err) // told by openDirs
 	}
 }
@@ -273,7 +274,7 @@ func (m *Manager) removeMark(tp TopicPartition, d *logDir, file string) {
 // readMark reads a mark of a Move in a log's directory, "" if there is none. If it cannot be read, the directory is offline.
 func (m *Manager) readMark(d *logDir, tp TopicPartition, file string) string {
 	name := path.Join(d.path, tp.String(), file)
-	data, err := readFile(d.fs, name, smallFileLimit)
+	data, err := format.ReadFile(d.fs, name, format.SmallFileLimit)
 	if errors.Is(err, fs.ErrNotExist) || d.err() != nil {
 		return ""
 	}
@@ -291,9 +292,9 @@ func (m *Manager) readMark(d *logDir, tp TopicPartition, file string) string {
 
 // parseFutureDir splits the name of a copy's directory.
 func parseFutureDir(name string) (TopicPartition, bool) {
-	log, suffix, ok := parseAside(name)
-	if !ok || suffix != futureDirSuffix {
+	log, suffix, ok := format.ParseAside(name)
+	if !ok || suffix != format.FutureDirSuffix {
 		return TopicPartition{}, false
 	}
-	return parseLogDir(log)
+	return format.ParseLogDir(log)
 }

@@ -1,5 +1,7 @@
 package storage
 
+import "github.com/gregor-broker/gregor/storage/logfile"
+
 // position is the end of a batch.
 type position struct {
 	seg  *segment
@@ -57,14 +59,14 @@ func (l *Log) appendRanges(ranges []segmentRange, t unsyncedTail) (_ []segmentRa
 }
 
 // use calls f with the open file. A truncation does not take that call for a reader, which would make it copy the segment.
-func (s *segment) use(f func(*handle) error) error {
+func (s *segment) use(f func(*logfile.Handle) error) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
 	}
-	h.limitToSlice(0)
+	h.LimitToSlice(0)
 	defer s.touch() // the segment may have been sealed and closed meanwhile
-	defer h.releaseSlice(0)
+	defer h.ReleaseSlice(0)
 	return f(h)
 }
 

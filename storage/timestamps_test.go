@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -36,7 +38,7 @@ func TestClaimedTimestampsAreCorrected(t *testing.T) {
 	for codec := protocol.None; codec <= protocol.Zstd; codec++ {
 		for name, claim := range claims(now) {
 			t.Run(fmt.Sprint(codec, " ", name), func(t *testing.T) {
-				cfg := DefaultLogConfig()
+				cfg := logconfig.Default()
 				cfg.RetentionMs = 60_000
 				_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
 				res, err := l.AppendAsLeader(claiming(codec, now, claim), AppendOptions{Version: 9, Now: now})
@@ -73,12 +75,12 @@ func storedBatch(t *testing.T, l *Log) protocol.Batch {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer h.release()
-	r := newHeaderReader(h.file, l.Size())
-	defer r.free()
-	header, _, err := r.header(0)
+	defer h.Release()
+	r := logfile.NewHeaderReader(h.File, l.Size())
+	defer r.Free()
+	header, _, err := r.Header(0)
 	must(t, err)
-	b, err := readBatch(h.file, 0, header)
+	b, err := logfile.ReadBatch(h.File, 0, header)
 	if err != nil {
 		t.Fatal(err)
 	}

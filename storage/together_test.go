@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -48,7 +49,7 @@ const togetherRetention = 3600_000
 
 func everythingAtOnce(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 11))
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = int64(800 + rng.IntN(3000))
 	cfg.IndexIntervalBytes = int32(rng.IntN(600))
 	cfg.RetentionMs, cfg.RetentionBytes = togetherRetention, -1

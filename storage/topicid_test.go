@@ -9,6 +9,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -17,8 +19,8 @@ func TestTopicIDThatAPowerCutTookCausesNoWarning(t *testing.T) {
 		mem := vfs.NewMem()
 		m, err := Open(Options{FS: mem, Dirs: []string{"/d"}, NodeID: 1})
 		must(t, err)
-		_, err = m.CreateLogIn("/d", TopicPartition{Topic: "t"}, TopicID{7}, DefaultLogConfig())
-		must(t, errors.Join(err, writeFileAtomic(mem, "/d/t-0/"+partitionMetaFile, []byte(text))))
+		_, err = m.CreateLogIn("/d", TopicPartition{Topic: "t"}, TopicID{7}, logconfig.Default())
+		must(t, errors.Join(err, vfs.WriteFileAtomic(mem, "/d/t-0/"+format.PartitionMetaFile, []byte(text))))
 		m.unlock()
 		var lines strings.Builder
 		m, err = Open(Options{FS: mem.KillClone(), Dirs: []string{"/d"}, NodeID: 1, Log: zerolog.New(&lines).Level(zerolog.WarnLevel)})
@@ -38,7 +40,7 @@ func TestUnreadableTopicIDIsNotAMissingOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = m.CreateLogIn(o.Dirs[0], TopicPartition{Topic: "t"}, TopicID{7}, o.Defaults)
-	file := filepath.Join(o.Dirs[0], "t-0", partitionMetaFile)
+	file := filepath.Join(o.Dirs[0], "t-0", format.PartitionMetaFile)
 	// Not even root can read a link to itself.
 	if err := errors.Join(err, m.Close(t.Context()), os.Remove(file), os.Symlink(file, file)); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,9 @@ import (
 
 	agreed "github.com/gregor-broker/gregor/internal/compaction"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/producers"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -91,7 +94,7 @@ func (l *Log) isBeingRead(s *segment, pos int64) bool {
 	if s.h == nil {
 		return false
 	}
-	users := s.h.usersBeyond(pos) - 1
+	users := s.h.UsersBeyond(pos) - 1
 	if l.out == s.h {
 		users--
 	}
@@ -114,7 +117,7 @@ func (l *Log) tailFrom(off int64) (removedTail, error) {
 
 // truncateAllFrom is truncateFully for a log whose history below off stays valid. Under housekeepingMu.
 func (l *Log) truncateAllFrom(off int64) error {
-	previous, ps := l.EpochAt(off-1), newProducers()
+	previous, ps := l.EpochAt(off-1), producers.New()
 	if c := l.copied.Load(); c != nil && c.Tiered && off >= (*l.segs.Load())[0].base { // the log goes on in the bucket
 		if err := l.fs.Insist(func() error { return l.replay(ps, off, nil) }); err != nil {
 			return l.lookupError(err)
@@ -123,10 +126,10 @@ func (l *Log) truncateAllFrom(off int64) error {
 	if err := l.truncateFully(off); err != nil {
 		return err
 	}
-	if err := l.setPreviousEpoch(previous); err != nil || ps.count() == 0 {
+	if err := l.setPreviousEpoch(previous); err != nil || ps.Count() == 0 {
 		return err
 	}
-	return l.setProducers(ps.snapshot())
+	return l.setProducers(ps.Snapshot())
 }
 
 // TruncateFullyAndStartAt removes all records; the next one gets off.
@@ -189,7 +192,7 @@ func (l *Log) replaceByEmpty(off int64) error {
 	l.hw.Store(off)
 	l.mayBeCommitted = min(l.mayBeCommitted, off)
 	l.setTail(s, 0, off)
-	l.producers.reset()
+	l.producers.Reset()
 	l.publishTxns()
 	return nil
 }
@@ -209,7 +212,7 @@ func (l *Log) discardAll() error {
 // closeActive lets go of the active segment. Under mu.
 func (l *Log) closeActive() {
 	if l.out != nil {
-		l.out.release()
+		l.out.Release()
 		l.out = nil
 	}
 	l.ready, l.touched = false, true
@@ -243,7 +246,7 @@ func (l *Log) discardSegment(s *segment, at time.Time) error {
 	if s.keepIn != "" {
 		err = l.moveToStray(s)
 	} else {
-		err = l.setAside(s.name(logSuffix), at)
+		err = l.setAside(s.name(format.LogSuffix), at)
 	}
 	if err != nil {
 		return err
@@ -251,7 +254,7 @@ func (l *Log) discardSegment(s *segment, at time.Time) error {
 	if err := l.fs.SyncDir(l.path); err != nil {
 		return err
 	}
-	for _, suffix := range []string{offsetsSuffix, timesSuffix, txnSuffix} {
+	for _, suffix := range []string{format.OffsetsSuffix, format.TimesSuffix, format.TxnSuffix} {
 		if err := l.setAside(s.name(suffix), at); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -261,10 +264,10 @@ func (l *Log) discardSegment(s *segment, at time.Time) error {
 
 // setAside renames a file for removal at a time.
 func (l *Log) setAside(name string, at time.Time) error {
-	if err := l.fs.Rename(name, name+deletedSuffix); err != nil {
+	if err := l.fs.Rename(name, name+format.DeletedSuffix); err != nil {
 		return err
 	}
-	l.remove(name+deletedSuffix, at)
+	l.remove(name+format.DeletedSuffix, at)
 	l.dirUnsynced = true
 	return nil
 }
@@ -320,12 +323,12 @@ func (l *Log) truncationPoint(s *segment, off int64) (pos, end int64, err error)
 	if err != nil {
 		return 0, 0, err
 	}
-	defer h.release()
+	defer h.Release()
 	end = s.base
-	if pos, err = s.seek(h.file, off-1, s.size.Load()); err != nil {
+	if pos, err = s.seek(h.File, off-1, s.size.Load()); err != nil {
 		return 0, 0, err
 	}
-	err = eachHeader(h.file, pos, s.size.Load(), func(b protocol.Batch, at int64) error {
+	err = logfile.EachHeader(h.File, pos, s.size.Load(), func(b protocol.Batch, at int64) error {
 		pos = at
 		if b.LastOffset() >= off {
 			return io.EOF
@@ -349,17 +352,17 @@ func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 	}
 	s.mu.Lock()
 	if s.h == nil {
-		f, err := l.fs.Open(s.name(logSuffix))
+		f, err := l.fs.Open(s.name(format.LogSuffix))
 		if err != nil {
 			s.mu.Unlock()
 			return nil, err
 		}
-		s.h = newHandle(f)
+		s.h = logfile.NewHandle(f)
 	}
-	if s.h.usersBeyond(pos) == 1 && !isShared {
-		err := s.h.file.Truncate(pos)
+	if s.h.UsersBeyond(pos) == 1 && !isShared {
+		err := s.h.File.Truncate(pos)
 		if err == nil {
-			err = s.h.sync()
+			err = s.h.Sync()
 		}
 		s.size.Store(pos) // before a reader that waits for the lock gets the file
 		s.mu.Unlock()
@@ -370,15 +373,15 @@ func (l *Log) shorten(s *segment, pos int64) (*segment, error) {
 		return s, err
 	}
 	h := s.h
-	h.retain()
+	h.Retain()
 	s.mu.Unlock()
-	defer h.release()
-	return l.replaceByCopy(s, h.file, pos)
+	defer h.Release()
+	return l.replaceByCopy(s, h.File, pos)
 }
 
 func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, error) {
 	// Not .cleaned: the cleaner may be writing that.
-	tmp := s.name(logSuffix) + tmpSuffix
+	tmp := s.name(format.LogSuffix) + format.TmpSuffix
 	f, err := l.fs.Create(tmp)
 	if err != nil {
 		return nil, err
@@ -400,23 +403,23 @@ func (l *Log) replaceByCopy(s *segment, from vfs.File, size int64) (*segment, er
 	}
 	n.rebuilt.Store(s.rebuilt.Load())
 	n.txns = s.txns
-	n.h = newHandle(f)
+	n.h = logfile.NewHandle(f)
 	n.unsynced = true
 	s.retire()
-	if err := l.fs.Rename(tmp, s.name(logSuffix)); err != nil {
+	if err := l.fs.Rename(tmp, s.name(format.LogSuffix)); err != nil {
 		return nil, err
 	}
 	return n, l.fs.SyncDir(l.path)
 }
 
 func (l *Log) copyFile(dst io.WriterAt, src io.ReaderAt, size int64) error {
-	buf := make([]byte, min(size, scanChunk))
+	buf := make([]byte, min(size, logfile.ScanChunk))
 	for pos := int64(0); pos < size; {
 		n := min(int64(len(buf)), size-pos)
-		if err := readFull(src, buf[:n], pos); err != nil {
+		if err := vfs.ReadFull(src, buf[:n], pos); err != nil {
 			return err
 		}
-		if err := writeFull(dst, buf[:n], pos); err != nil {
+		if err := vfs.WriteFull(dst, buf[:n], pos); err != nil {
 			return err
 		}
 		pos += n
@@ -432,13 +435,13 @@ func (s *segment) truncateIndexes(size, end int64) error {
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	r := newHeaderReader(h.file, size)
-	defer r.free()
+	defer h.Release()
+	r := logfile.NewHeaderReader(h.File, size)
+	defer r.Free()
 	s.unreadable.Store(nil) // the damage may be gone
 	var from int64
 	err = s.withIndexes(func() (err error) {
-		if err := errors.Join(s.offsets.truncate(end-s.base), s.times.truncate(end-s.base)); err != nil {
+		if err := errors.Join(s.offsets.Truncate(end-s.base), s.times.Truncate(end-s.base)); err != nil {
 			return err
 		}
 		from, err = s.checkLastEntries(r)
@@ -447,10 +450,10 @@ func (s *segment) truncateIndexes(size, end int64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.txns.truncateTo(end); err != nil {
+	if err := s.txns.TruncateTo(end); err != nil {
 		return err
 	}
-	s.resetMaxTimestamp(s.times.newest())
+	s.resetMaxTimestamp(s.times.Newest())
 	s.age.truncate(size)
 	s.sinceIndex = 0
 	if s.snapshotPos > size {
@@ -459,15 +462,8 @@ func (s *segment) truncateIndexes(size, end int64) error {
 	if size == 0 {
 		s.firstBatchTs = -1
 	}
-	return eachHeader(h.file, from, size, func(b protocol.Batch, _ int64) error {
+	return logfile.EachHeader(h.File, from, size, func(b protocol.Batch, _ int64) error {
 		s.maxTs.note(b.MaxTimestamp(), b.LastOffset())
 		return nil
 	})
-}
-
-// eachHeader calls f with the header of every batch from pos to limit.
-func eachHeader(file vfs.File, pos, limit int64, f func(b protocol.Batch, pos int64) error) error {
-	r := newHeaderReader(file, limit)
-	defer r.free()
-	return r.each(pos, f)
 }

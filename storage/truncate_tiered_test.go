@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // A follower truncates all of its local records. The producer's earlier batches are in the bucket, and may still be sent again.
 func TestTieredLogKeepsItsProducersWhenItsDiskIsTruncated(t *testing.T) {
-	cfg := DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes, cfg.Remote = 100, RemoteConfig{Tiered: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}
 	m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{})
 	send := func(sequence int32) AppendResult {

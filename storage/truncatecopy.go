@@ -9,6 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logfile"
+	"github.com/gregor-broker/gregor/storage/space"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -146,7 +149,7 @@ func (l *Log) prepareStray(stray string, tail removedTail) (err error) {
 	for _, s := range tail.whole {
 		if canRename {
 			s.keepIn = stray
-		} else if err := l.copySegment(s, 0, s.size.Load(), path.Join(stray, fileName(s.base, logSuffix))); err != nil {
+		} else if err := l.copySegment(s, 0, s.size.Load(), path.Join(stray, format.FileName(s.base, format.LogSuffix))); err != nil {
 			return err
 		}
 	}
@@ -162,27 +165,27 @@ const damagedSuffix = ".damaged"
 // copyPartial copies the bytes that the partly truncated segment loses to a stray log.
 func (l *Log) copyPartial(stray string, tail removedTail) error {
 	s := tail.partial
-	rest := intactRest{tail.pos, s.size.Load(), tail.from}
+	rest := logfile.IntactRest{tail.pos, s.size.Load(), tail.from}
 	if tail.damaged {
 		h, err := s.borrow()
 		if err != nil {
 			return err
 		}
-		defer h.release()
-		if rest, err = findIntactRest(h.file, rest.pos, rest.limit, s.base); err != nil {
+		defer h.Release()
+		if rest, err = logfile.FindIntactRest(h.File, rest.Pos, rest.Limit, s.base); err != nil {
 			return err
 		}
-		if err := l.copySegment(s, tail.pos, rest.pos, path.Join(stray, fileName(tail.from, damagedSuffix))); err != nil {
+		if err := l.copySegment(s, tail.pos, rest.Pos, path.Join(stray, format.FileName(tail.from, damagedSuffix))); err != nil {
 			return err
 		}
 	}
-	return l.copySegment(s, rest.pos, rest.limit, path.Join(stray, fileName(rest.offset, logSuffix)))
+	return l.copySegment(s, rest.Pos, rest.Limit, path.Join(stray, format.FileName(rest.Offset, format.LogSuffix)))
 }
 
 // canRenameTo tries whether files of the log can be renamed into a directory. They cannot if the log's directory is a link to
 // another disk.
 func (l *Log) canRenameTo(dir string) (bool, error) {
-	name := fileName(0, nextSuffix) + tmpSuffix // a start removes it
+	name := format.FileName(0, format.NextSuffix) + format.TmpSuffix // a start removes it
 	from, to := path.Join(l.path, name), path.Join(dir, name)
 	f, err := l.files.Create(from)
 	if err != nil {
@@ -204,7 +207,7 @@ var errDiskTooFull = errors.New("the disk is too full")
 // whole reserve.
 func (l *Log) checkSpaceForCopy(size int64) error {
 	if _, usable, err := l.fs.Usage(l.dir.path); err == nil && size > 0 && usable < size+copyHeadroom {
-		return asLackOfSpace(fmt.Errorf("%w: %s needs %d free bytes and has %d", errDiskTooFull, l.dir.path, size+copyHeadroom, usable))
+		return space.AsLacking(fmt.Errorf("%w: %s needs %d free bytes and has %d", errDiskTooFull, l.dir.path, size+copyHeadroom, usable))
 	}
 	return nil
 }
@@ -222,13 +225,13 @@ func (l *Log) copySegment(s *segment, pos, limit int64, name string) error {
 	if err != nil {
 		return err
 	}
-	defer from.release()
+	defer from.Release()
 	to, err := l.files.Create(name)
 	if err != nil {
 		return err
 	}
 	defer to.Close()
-	if err := l.copyFile(to, io.NewSectionReader(from.file, pos, size), size); err != nil {
+	if err := l.copyFile(to, io.NewSectionReader(from.File, pos, size), size); err != nil {
 		return err
 	}
 	return to.Sync()
@@ -236,7 +239,7 @@ func (l *Log) copySegment(s *segment, pos, limit int64, name string) error {
 
 // moveToStray renames the .log file of a discarded segment into the stray that was prepared for it. Under housekeepingMu.
 func (l *Log) moveToStray(s *segment) error {
-	if err := l.fs.Rename(s.name(logSuffix), path.Join(s.keepIn, fileName(s.base, logSuffix))); err != nil {
+	if err := l.fs.Rename(s.name(format.LogSuffix), path.Join(s.keepIn, format.FileName(s.base, format.LogSuffix))); err != nil {
 		return err
 	}
 	return l.fs.SyncDir(s.keepIn)

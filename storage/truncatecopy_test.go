@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -41,10 +42,10 @@ func offsetsOnDisk(t *testing.T, disk vfs.FS, suffix string) (offsets []int64) {
 		files, err := disk.List(path.Join("a", dir.Name))
 		must(t, err)
 		for _, f := range files {
-			if !strings.HasSuffix(f.Name, logSuffix) {
+			if !strings.HasSuffix(f.Name, format.LogSuffix) {
 				continue
 			}
-			data, err := readFile(disk, path.Join("a", dir.Name, f.Name), math.MaxInt32)
+			data, err := format.ReadFile(disk, path.Join("a", dir.Name, f.Name), math.MaxInt32)
 			must(t, err)
 			for b, rest, err := protocol.NextBatch(data); err == nil && b.ValidCRC(); b, rest, err = protocol.NextBatch(rest) {
 				offsets = append(offsets, b.BaseOffset())
@@ -63,7 +64,7 @@ func offsetRange(from, to int64) (offsets []int64) {
 
 func TestTruncationSetsCommittedRecordsAside(t *testing.T) {
 	otherDisk := func(op vfs.Op) *vfs.Fault {
-		if op.Kind == vfs.OpRename && strings.Contains(op.Name, nextSuffix+tmpSuffix) {
+		if op.Kind == vfs.OpRename && strings.Contains(op.Name, format.NextSuffix+format.TmpSuffix) {
 			return &vfs.Fault{Err: syscall.EXDEV}
 		}
 		return nil
@@ -85,7 +86,7 @@ func TestTruncationSetsCommittedRecordsAside(t *testing.T) {
 			size := l.Size()
 			must(t, l.TruncateTo(c.to))
 			m.Tick(time.Now())
-			if got := offsetsOnDisk(t, disk, strayDirSuffix); !slices.Equal(got, c.aside) || l.LogEndOffset() != c.to {
+			if got := offsetsOnDisk(t, disk, format.StrayDirSuffix); !slices.Equal(got, c.aside) || l.LogEndOffset() != c.to {
 				t.Errorf("set aside %v, and the log ends at %d", got, l.LogEndOffset())
 			}
 			var want StrayUsage
@@ -116,7 +117,7 @@ func TestNoTruncationWithoutRoomForTheCopy(t *testing.T) {
 	_, l := committedLog(t, disk)
 	refused := func() {
 		t.Helper()
-		if err := l.TruncateTo(7); !errors.Is(err, ErrNoCopy) || l.Err() != nil || l.LogEndOffset() != 20 || offsetsOnDisk(t, disk, strayDirSuffix) != nil {
+		if err := l.TruncateTo(7); !errors.Is(err, ErrNoCopy) || l.Err() != nil || l.LogEndOffset() != 20 || offsetsOnDisk(t, disk, format.StrayDirSuffix) != nil {
 			t.Fatalf("%v; the directory: %v; the log ends at %d", err, l.Err(), l.LogEndOffset())
 		}
 	}
@@ -128,7 +129,7 @@ func TestNoTruncationWithoutRoomForTheCopy(t *testing.T) {
 
 	disk.usable = 0 // renaming takes no space
 	must(t, l.SetAsideAndStartAt(0))
-	if got := offsetsOnDisk(t, disk, strayDirSuffix); len(got) != 20 || l.LogEndOffset() != 0 {
+	if got := offsetsOnDisk(t, disk, format.StrayDirSuffix); len(got) != 20 || l.LogEndOffset() != 0 {
 		t.Errorf("set aside %v, and the log ends at %d", got, l.LogEndOffset())
 	}
 }
@@ -149,7 +150,7 @@ func TestPowerCutDuringATruncationLosesNoCommittedRecord(t *testing.T) {
 		disk.SetRule(nil)
 		for i, crashed := range append(crashes, mem.CrashClone(0)) {
 			must(t, openTwoDirs(t, crashed).Close(t.Context()))
-			found := append(offsetsOnDisk(t, crashed, siteLog.String()), offsetsOnDisk(t, crashed, strayDirSuffix)...)
+			found := append(offsetsOnDisk(t, crashed, siteLog.String()), offsetsOnDisk(t, crashed, format.StrayDirSuffix)...)
 			slices.Sort(found)
 			if found = slices.Compact(found); !slices.Equal(found, offsetRange(0, 20)) {
 				t.Fatalf("truncation to %d, power cut %d: the disk has %v", to, i, found)
@@ -170,7 +171,7 @@ func TestTailOpensAsALog(t *testing.T) {
 	must(t, err)
 	must(t, m.Close(t.Context()))
 
-	must(t, disk.Remove("a/rescue-0/"+fileName(0, logSuffix)))
+	must(t, disk.Remove("a/rescue-0/"+format.FileName(0, format.LogSuffix)))
 	dirs, err := disk.List("a")
 	must(t, err)
 	stray := "a/" + dirs[slices.IndexFunc(dirs, isStray)].Name

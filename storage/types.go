@@ -1,22 +1,38 @@
 package storage
 
 import (
-	"encoding/base64"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/cleaner"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/producers"
+	"github.com/gregor-broker/gregor/storage/space"
+	"github.com/gregor-broker/gregor/storage/validate"
 )
 
-// TopicID is the unique id of a topic; the zero id means that it is not known.
-type TopicID [16]byte
-
-// String is the form Kafka prints and stores: base64 for URLs, without padding.
-func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
-// TopicPartition names a log.
-type TopicPartition = protocol.TopicPartition
+// These types of the packages below are in the methods of Log and Manager, so that callers need only this package.
+type (
+	TopicPartition     = protocol.TopicPartition
+	TopicID            = format.TopicID
+	EpochStart         = format.EpochStart
+	Stamp              = format.Stamp
+	CorruptError       = format.CorruptError
+	LaterFormatError   = format.LaterFormatError
+	LogConfig          = logconfig.Config
+	RemoteConfig       = logconfig.Remote
+	Validation         = logconfig.Validation
+	Inspector          = validate.Inspector
+	RecordError        = validate.RecordError
+	InvalidRecordError = validate.InvalidRecordError
+	ProducerState      = producers.Description
+	CleanerConfig      = cleaner.Config
+	CleanerStats       = cleaner.Stats
+	SpaceLimits        = space.Limits
+	DirSpace           = space.Usage
+	FullError          = space.FullError
+)
 
 // Origin says who appends: it decides which checks a batch must pass.
 type Origin int8
@@ -49,7 +65,7 @@ type AppendOptions struct {
 	// Inspector, if set, sees the records of a client's batch that has passed the other checks of its contents.
 	Inspector Inspector
 
-	found findings
+	found validate.Findings
 }
 
 // AppendResult tells where records went.
@@ -62,26 +78,6 @@ type AppendResult struct {
 	Duplicate bool
 }
 
-// RecordError names the record, by its index in the batch, that made the batch unacceptable.
-type RecordError struct {
-	Index   int32
-	Message string
-}
-
-// InvalidRecordError rejects a batch because of individual records in the batch (KIP-467).
-type InvalidRecordError struct {
-	Err     *kerr.Error
-	Records []RecordError
-	Message string
-	// Timestamp is the first one that was out of range, if any.
-	Timestamp *int64
-}
-
-func (e *InvalidRecordError) Error() string { return e.Err.Message + ": " + e.Message }
-
-// Unwrap returns the Kafka error.
-func (e *InvalidRecordError) Unwrap() error { return e.Err }
-
 // TimestampOffset is the result of a search by timestamp.
 type TimestampOffset struct {
 	Timestamp   int64
@@ -89,28 +85,11 @@ type TimestampOffset struct {
 	LeaderEpoch int32 // -1 if the batch carries none
 }
 
-// EpochStart is an entry of the leader-epoch file: Epoch began at StartOffset.
-type EpochStart struct {
-	Epoch       int32
-	StartOffset int64
-}
-
 // AbortedTxn is an aborted transaction that overlaps a read: a reader that wants only committed records drops the
 // transactional records of the producer from FirstOffset on until the abort marker.
 type AbortedTxn struct {
 	ProducerID  int64
 	FirstOffset int64
-}
-
-// ProducerState is what a log knows of an idempotent or transactional producer, as DescribeProducers shows it.
-type ProducerState struct {
-	ProducerID       int64
-	ProducerEpoch    int16
-	LastSequence     int32 // -1 if unknown
-	LastTimestamp    int64
-	CoordinatorEpoch int32 // -1 if there was no marker yet
-	TxnStartOffset   int64 // -1 if no transaction is open
-	LastOffset       int64 // -1 if unknown
 }
 
 // DirInfo describes a log directory.

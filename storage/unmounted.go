@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -23,7 +24,7 @@ func (m *Manager) findUnmounted(entries map[*logDir][]vfs.Info) {
 	for _, d := range m.dirs {
 		d.unmounted = map[TopicPartition]bool{}
 		entries[d] = slices.DeleteFunc(entries[d], func(e vfs.Info) bool {
-			tp, ok := parseLogDir(e.Name)
+			tp, ok := format.ParseLogDir(e.Name)
 			if !ok || !e.Link || d.hasReadableLog(tp) {
 				return false
 			}
@@ -44,8 +45,8 @@ func (d *logDir) hasReadableLog(tp TopicPartition) bool {
 	}
 	files, err := d.fs.List(path.Join(d.path, tp.String()))
 	return err == nil && slices.ContainsFunc(files, func(f vfs.Info) bool {
-		_, suffix, _ := parseFileName(f.Name)
-		return f.Name == partitionMetaFile || suffix == logSuffix
+		_, suffix, _ := format.ParseFileName(f.Name)
+		return f.Name == format.PartitionMetaFile || suffix == format.LogSuffix
 	})
 }
 
@@ -82,7 +83,7 @@ func (m *Manager) unmountedEntries(d *logDir, file string) map[TopicPartition]in
 func (m *Manager) awaitsRecovery(d *logDir) (logs []string) {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	for tp := range m.unmountedEntries(d, recoveryPointFile) {
+	for tp := range m.unmountedEntries(d, format.RecoveryPointFile) {
 		if !d.clean {
 			logs = append(logs, tp.String())
 		}
@@ -128,6 +129,6 @@ func (d *logDir) mayUseLink(tp TopicPartition) bool {
 	files, err := d.fs.List(name)
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
-	_, hadLog := d.written[recoveryPointFile][tp]
+	_, hadLog := d.written[format.RecoveryPointFile][tp]
 	return err == nil && len(files) == 0 && !hadLog
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/format"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -97,7 +99,7 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 			s.restart()
 			l := s.Log(siteLog)
 			abortAndCommit(t, l)
-			must(t, s.checkpoint(l.dir, highWatermarkFile))
+			must(t, s.checkpoint(l.dir, format.HighWatermarkFile))
 			if lostEnd {
 				must(t, errors.Join(l.SetLogStartOffset(l.LogEndOffset()), s.CheckpointLogStarts()))
 			} else {
@@ -106,7 +108,7 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 			want, size := describeLog(t, l), l.Size()
 			s.end(kills[0])
 			if lostEnd {
-				must(t, os.Truncate(filepath.Join(home, fileName(0, logSuffix)), size-1))
+				must(t, os.Truncate(filepath.Join(home, format.FileName(0, format.LogSuffix)), size-1))
 			}
 
 			disk.unmount()
@@ -115,13 +117,13 @@ func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
 				if link := s.UnmountedLink(siteLog); link != home {
 					t.Fatalf("the unmounted link is %q", link)
 				}
-				if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, DefaultLogConfig()); !errors.Is(err, kerr.KafkaStorageError) {
+				if _, err := s.CreateLogIn(s.a, siteLog, TopicID{1}, logconfig.Default()); !errors.Is(err, kerr.KafkaStorageError) {
 					t.Fatalf("a new log in the place of the unmounted one: %v", err)
 				}
 				other := s.create(TopicPartition{Topic: "other"}, 2)
 				appendKeyed(t, other, []byte("k"), []byte("v"))
 				other.SetHighWatermark(other.LogEndOffset())
-				must(t, errors.Join(other.SetLogStartOffset(other.LogEndOffset()), s.CheckpointLogStarts(), s.checkpoint(other.dir, highWatermarkFile)))
+				must(t, errors.Join(other.SetLogStartOffset(other.LogEndOffset()), s.CheckpointLogStarts(), s.checkpoint(other.dir, format.HighWatermarkFile)))
 				s.end(killed)
 			}
 			disk.remount()
@@ -139,7 +141,7 @@ func TestDiskOfAnIdleLogIsUnmountedBeforeTheShutdown(t *testing.T) {
 		home := s.written(siteLog).path
 		s.end(false)
 		disk := linkToDisk(t, home, top)
-		must(t, os.Remove(filepath.Join(home, savedOffsetsFile))) // as after an upgrade
+		must(t, os.Remove(filepath.Join(home, format.SavedOffsetsFile))) // as after an upgrade
 		s.restart()
 		disk.unmount()
 		s.restart()
@@ -154,7 +156,7 @@ func TestReplacedDiskIsUsedOnceItHasTheTopicID(t *testing.T) {
 	s, home := purgedSite(t)
 	defer s.stop()
 	linkToDisk(t, home, true).unmount()
-	must(t, os.WriteFile(filepath.Join(home, partitionMetaFile), formatPartitionMeta(TopicID{1}), 0o600))
+	must(t, os.WriteFile(filepath.Join(home, format.PartitionMetaFile), format.EncodePartitionMeta(TopicID{1}), 0o600))
 	s.restart()
 	if l := s.Log(siteLog); l == nil || l.Size() != 0 || !s.LostRecords() {
 		t.Error("the replica is not loaded as one that has lost its records")

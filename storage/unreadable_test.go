@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
+	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -40,7 +42,7 @@ func TestUnreadableBatches(t *testing.T) {
 			if _, err := l.AppendAsLeader(append(protocol.Batch(nil), bad...), AppendOptions{Version: 9}); protocol.Code(err) != 87 {
 				t.Fatalf("appended: %v", err)
 			}
-			cfg.Validation = Relaxed
+			cfg.Validation = logconfig.Relaxed
 			l.SetConfig(cfg)
 			now := time.Now().UnixMilli()
 			several := func() {
@@ -88,11 +90,11 @@ func TestUnreadableBatches(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				_, err = scanBatches(h.file, 0, s.size.Load(), func(b protocol.Batch, _ int64) error {
+				_, err = logfile.ScanBatches(h.File, 0, s.size.Load(), func(b protocol.Batch, _ int64) error {
 					left = append(left, b.BaseOffset())
 					return nil
 				})
-				h.release()
+				h.Release()
 				if err != nil {
 					t.Fatal(err)
 				}

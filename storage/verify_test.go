@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -20,7 +21,7 @@ type txnLog struct {
 
 func newTxnLog(t *testing.T) *txnLog {
 	t.Helper()
-	l, err := newTestManager(t).CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := newTestManager(t).CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +327,7 @@ func TestTransactionsSurviveARestart(t *testing.T) {
 		}
 		l := m.Log(TopicPartition{Topic: "t", Partition: 0})
 		if l == nil {
-			if l, err = m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig()); err != nil {
+			if l, err = m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -460,7 +461,7 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 		return m, m.Log(TopicPartition{Topic: "t", Partition: 0})
 	}
 	m, _ := open()
-	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, DefaultLogConfig())
+	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, logconfig.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -476,7 +477,7 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 	wantErr(t, m.Close(t.Context()), nil)
 	for _, loaded := range []bool{false, true} {
 		m, l := open()
-		l.SetConfig(DefaultLogConfig()) // retention waits for it
+		l.SetConfig(logconfig.Default()) // retention waits for it
 		if loaded {
 			if _, err := l.AbortedTxns(0, 1); err != nil {
 				t.Fatal(err)

@@ -5,6 +5,8 @@ import (
 	"io"
 	"math"
 	"time"
+
+	"github.com/gregor-broker/gregor/storage/logfile"
 )
 
 // With delivery.delay.ms, a batch waits until the delay has passed since the append time in its header. A batch without an append
@@ -63,14 +65,14 @@ func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64, foundAt func(
 	if err != nil {
 		return first, false, err
 	}
-	defer h.release()
+	defer h.Release()
 	s.touch()
 	v := l.view(s, from, math.MaxInt64)
 	if v.limit < 0 {
 		v.limit, v.segEnd = s.size.Load(), math.MaxInt64
 	}
-	r := newHeaderReader(h.file, v.limit)
-	defer r.free()
+	r := logfile.NewHeaderReader(h.File, v.limit)
+	defer r.Free()
 	pos := v.start
 	if pos < 0 {
 		if pos, err = s.seekWith(r, from); err != nil {
@@ -85,7 +87,7 @@ func (l *Log) searchAppendTimeIn(s *segment, ms, from, upTo int64, foundAt func(
 			}
 			pos = max(pos, earlier)
 		}
-		b, size, err := r.storedHeader(pos)
+		b, size, err := r.StoredHeader(pos)
 		switch {
 		case errors.Is(err, io.EOF) || err == nil && b.BaseOffset() >= upTo:
 			return first, false, nil

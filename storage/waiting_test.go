@@ -8,13 +8,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
 // The log has the timestamps of producers and of several leaders' clocks, in any order.
 func TestFirstAppendedSinceAgreesWithAScan(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		cfg := DefaultLogConfig()
+		cfg := logconfig.Default()
 		cfg.SegmentBytes, cfg.IndexIntervalBytes = rapid.SampledFrom([]int64{1000, 1 << 20}).Draw(rt, "segment"), 200
 		m, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
 		defer func() {

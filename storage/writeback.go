@@ -1,6 +1,10 @@
 package storage
 
-import "time"
+import (
+	"time"
+
+	"github.com/gregor-broker/gregor/storage/logfile"
+)
 
 // An fsync puts all changed pages of a segment into the disk's queue at once, and the journal's next round waits behind them: 64 MiB stall
 // all producers of the directory for a tenth of a second or more. So background work first has the pages written piece by piece, with one
@@ -23,7 +27,7 @@ func (l *Log) writeBack(s *segment, hurry func() bool) error {
 	for usable := true; usable && from+writeBackPiece <= s.size.Load() && !hurry() && !l.Closed(); from += writeBackPiece {
 		var failure error
 		l.dir.writingBack <- struct{}{}
-		usable = s.use(func(h *handle) error { failure = h.writeBack(from, writeBackPiece); return nil }) == nil
+		usable = s.use(func(h *logfile.Handle) error { failure = h.WriteBack(from, writeBackPiece); return nil }) == nil
 		<-l.dir.writingBack
 		if failure != nil {
 			return l.dir.fail(failure)

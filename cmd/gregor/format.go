@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/internal/firststart"
 	"github.com/gregor-broker/gregor/node"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -101,7 +101,7 @@ func formatDirectories(warnings io.Writer, values *config.Values, clusterID stri
 // reports directories that cannot be read.
 func clusterOf(values *config.Values) string {
 	for _, dir := range values.LogDirs() {
-		if id, err := storage.ReadIdentity(vfs.OS{}, dir); err == nil && id.ClusterID != "" {
+		if id, err := logdir.ReadIdentity(vfs.OS{}, dir); err == nil && id.ClusterID != "" {
 			return id.ClusterID
 		}
 	}

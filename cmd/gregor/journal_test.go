@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/journal"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -22,7 +22,7 @@ func TestJournalReplay(t *testing.T) {
 	if out, said, code := run(t, dir, nil, "journal", "replay", "server.properties"); code != 0 || out != "Replayed and removed the journal of data\n" || said != "" {
 		t.Fatal(code, out, said)
 	}
-	if has, err := storage.HasJournal(vfs.OS{}, data); has || err != nil {
+	if has, err := journal.NeedsReplay(vfs.OS{}, data); has || err != nil {
 		t.Error("the journal is still there: ", err)
 	}
 	after := fileSums(t, data)

@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/protocol"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/journal"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -278,7 +278,7 @@ func writeStored(t *testing.T, format int, binary string) {
 // loseJournaledBatch takes the last batch of a partition from its segment, as a power cut can, so that only the journal has the batch.
 func loseJournaledBatch(t *testing.T, dir string) {
 	t.Helper()
-	if has, err := storage.HasJournal(vfs.OS{}, dir); err != nil || !has {
+	if has, err := journal.NeedsReplay(vfs.OS{}, dir); err != nil || !has {
 		t.Fatal("there is no journal: ", err)
 	}
 	segment := filepath.Join(dir, "trimmed-0", "00000000000000000000.log")

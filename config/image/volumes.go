@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -36,7 +36,7 @@ func defaults(environ []string) config.Source {
 }
 
 func holdsData(dir string) bool {
-	s := storage.Look(vfs.OS{}, dir)
+	s := logdir.Look(vfs.OS{}, dir)
 	return s.Kafka == "" && (s.Ours || s.Logs)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/journal"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -69,7 +70,7 @@ func (e *exporter) cloneDirectory(ctx context.Context, d directory) error {
 	if err != nil {
 		return err
 	}
-	journal, err := storage.JournalFilesInUse(vfs.OS{}, d.From)
+	journal, err := journal.FilesInUse(vfs.OS{}, d.From)
 	if err != nil {
 		return err
 	}

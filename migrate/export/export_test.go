@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/backup"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -97,7 +98,7 @@ func (s *stopped) open(node int, use func(*storage.Manager)) {
 }
 
 func (s *stopped) writeLog(m *storage.Manager, content testLog) {
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentBytes = 1000
 	l, err := m.CreateLogIn(m.DirPaths()[0], storage.TopicPartition{Topic: s.topic}, storage.TopicID(ordersID), cfg)
 	must(s.t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/filemode"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -74,7 +75,7 @@ func (e *exporter) writeCoordinators(ctx context.Context, p *plan, d directory, 
 }
 
 func writeCoordinator(m *storage.Manager, l replica, live []logstate.Record) error {
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentMs = math.MaxInt64 // the records' timestamps are not in order
 	log, err := m.CreateLogIn(m.DirPaths()[0], l.TopicPartition, storage.TopicID(l.TopicID), cfg)
 	if err != nil {

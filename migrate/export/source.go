@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/migrate/internal/transfer"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -138,7 +139,7 @@ func (e *exporter) findDirectories() (err error) {
 
 // identify checks that a log directory is this node's, and notes its cluster.
 func (r *report) identify(dir string) error {
-	switch s := storage.Look(vfs.Foreign{}, dir); {
+	switch s := logdir.Look(vfs.Foreign{}, dir); {
 	case s.Err != nil, s.Garbled != nil:
 		return errors.Join(s.Err, s.Garbled)
 	case s.Kafka != "":

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/remote"
 )
 
@@ -472,7 +473,7 @@ func TestAFollowerGetsTheProducersOfTheBucket(t *testing.T) {
 		options := storage.Options{FS: l.disk, Dirs: []string{"/follower"}, ClusterID: labCluster, NodeID: 2}
 		logs, err := storage.Open(options)
 		l.must(err)
-		follower, err := logs.CreateLogIn("/follower", l.p.TopicPartition(), labTopic, storage.DefaultLogConfig())
+		follower, err := logs.CreateLogIn("/follower", l.p.TopicPartition(), labTopic, logconfig.Default())
 		l.must(err)
 		l.must(follower.TruncateFullyAndStartAt(20))
 		l.must(follower.SetProducers(snapshot))

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
@@ -23,7 +24,7 @@ func TestAnUndeletedTopicSharesNoCacheWithTheDeletedOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer logs.Close(t.Context())
-		log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, id, storage.DefaultLogConfig())
+		log, err := logs.CreateLogIn("/d", storage.TopicPartition{Topic: "t"}, id, logconfig.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -47,14 +48,14 @@ const (
 type Survey struct {
 	// node is this node's id.
 	node int32
-	Logs []storage.Survey
+	Logs []logdir.Survey
 	// metadata is the directory in which this process keeps the cluster's metadata,
 	// "" where it keeps none on a disk. around is the directory that it is in.
 	metadata string
-	around   storage.Survey
+	around   logdir.Survey
 	// held tells that there is metadata, known whose it is, and damage what is wrong with it.
 	held   bool
-	known  storage.Identity
+	known  logdir.Identity
 	damage error
 	// MayJoin says that a controller without metadata may ask others to take it in as
 	// a new one.
@@ -101,7 +102,7 @@ type Directories struct {
 func Look(files vfs.FS, v *config.Values) Survey {
 	s := Survey{node: v.NodeID(), later: storage.CheckFormats(files, v.LogDirs()...)}
 	for _, dir := range v.LogDirs() {
-		s.Logs = append(s.Logs, storage.Look(files, dir))
+		s.Logs = append(s.Logs, logdir.Look(files, dir))
 		s.exported = cmp.Or(s.exported, exportedError(files, dir))
 	}
 	return s
@@ -112,10 +113,10 @@ func (s *Survey) LookAtMetadata(dir string) {
 	s.metadata = dir
 	s.later = cmp.Or(s.later, storage.CheckFormats(vfs.OS{}, dir))
 	s.exported = cmp.Or(s.exported, exportedError(vfs.OS{}, dir))
-	s.around = storage.Look(vfs.OS{}, filepath.Dir(dir))
+	s.around = logdir.Look(vfs.OS{}, filepath.Dir(dir))
 	s.held, s.damage = etcd.Started(dir), etcd.Check(dir)
 	s.known.NodeID = -1
-	if id, err := storage.ReadIdentity(vfs.OS{}, dir); err == nil {
+	if id, err := logdir.ReadIdentity(vfs.OS{}, dir); err == nil {
 		s.known = id // else written before there was such a file, or to be mended
 	}
 }
@@ -177,7 +178,7 @@ func kafkasError(dir, sign string) error {
 
 // belongs takes note of whose a directory is, which has to be this node's and of one
 // cluster with the others.
-func (d *Directories) belongs(dir string, id storage.Identity, node int32) error {
+func (d *Directories) belongs(dir string, id logdir.Identity, node int32) error {
 	switch {
 	case id.NodeID >= 0 && id.NodeID != node:
 		return &Error{
@@ -251,7 +252,7 @@ func (d *Directories) Confirm(ctx context.Context, store metadata.Store, files v
 	}
 	d.Replaced = !d.Belonged && img.Broker(node) != nil
 	for _, dir := range d.unproven {
-		topics, err := storage.TopicsIn(files, dir)
+		topics, err := logdir.TopicsIn(files, dir)
 		if err != nil {
 			return fmt.Errorf("log.dirs: %w", err)
 		}
@@ -270,11 +271,11 @@ func (d *Directories) Mark(node int32, log zerolog.Logger) {
 	if d.Metadata == "" || d.within {
 		return
 	}
-	want := storage.Identity{ClusterID: d.Cluster, NodeID: node}
-	if id, err := storage.ReadIdentity(vfs.OS{}, d.Metadata); err == nil && id == want {
+	want := logdir.Identity{ClusterID: d.Cluster, NodeID: node}
+	if id, err := logdir.ReadIdentity(vfs.OS{}, d.Metadata); err == nil && id == want {
 		return
 	}
-	if err := storage.Format(vfs.OS{}, d.Metadata, want); err != nil {
+	if err := logdir.Format(vfs.OS{}, d.Metadata, want); err != nil {
 		log.Warn().Err(err).Str("dir", d.Metadata).Msg("cannot write meta.properties in the metadata directory")
 	}
 }
@@ -299,7 +300,7 @@ func CheckBackup(v *config.Values, cluster, path string) error {
 		return err
 	}
 	for _, dir := range dirs {
-		found := storage.Look(vfs.OS{}, dir)
+		found := logdir.Look(vfs.OS{}, dir)
 		if found.Kafka != "" {
 			return kafkasError(dir, found.Kafka)
 		}

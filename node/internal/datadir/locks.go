@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/gregor-broker/gregor/config"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -18,7 +18,7 @@ import (
 func (d *Directories) Claim(files vfs.FS, logs []string) error {
 	d.locks = map[string]io.Closer{}
 	take := func(files vfs.FS, dir string) error {
-		lock, err := storage.Claim(files, dir)
+		lock, err := logdir.Claim(files, dir)
 		if err != nil {
 			d.Release()
 			return InUse(err)
@@ -45,7 +45,7 @@ func (d *Directories) ClaimMetadata() error {
 	if d.within || d.locks[d.Metadata] != nil {
 		return nil
 	}
-	lock, err := storage.Lock(vfs.OS{}, d.Metadata)
+	lock, err := logdir.Lock(vfs.OS{}, d.Metadata)
 	if err != nil {
 		return InUse(err)
 	}

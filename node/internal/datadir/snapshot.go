@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/etcd"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logdir"
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
@@ -25,7 +25,7 @@ func ReadSnapshot(v *config.Values, path string) ([]metadata.KV, int64, error) {
 	}
 	own := ""
 	for _, dir := range v.LogDirs() {
-		if id := storage.Look(vfs.OS{}, dir).Identity.ClusterID; id != "" {
+		if id := logdir.Look(vfs.OS{}, dir).Identity.ClusterID; id != "" {
 			own = id
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/logconfig"
 )
 
 // run is all operations on one log of n items.
@@ -75,7 +76,7 @@ func (r *run) logDir(node int32) string { return filepath.Join(r.dir, fmt.Sprint
 
 // write builds the log, and returns its end. Its last record is in a segment of its own, so that all others can be compacted.
 func (r *run) write() (end int64) {
-	cfg := storage.DefaultLogConfig()
+	cfg := logconfig.Default()
 	cfg.SegmentMs = time.Hour.Milliseconds()
 	w := &writer{logs: r.open(1), timestamp: time.Now().AddDate(-2, 0, 0).UnixMilli()}
 	w.log = must(w.logs.CreateLogIn(r.logDir(1), partition, topicID, cfg))

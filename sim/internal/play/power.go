@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/sim/internal/judge"
 	"github.com/gregor-broker/gregor/sim/internal/world"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/journal"
 )
 
 const powerCut = "a power cut"
@@ -134,7 +134,7 @@ func (m *machine) forgetTorn() {
 }
 
 func (m *machine) journalFiles(dir string) (contents [][]byte) {
-	for _, name := range append(storage.JournalFiles[:], "gregor.journal.0", "gregor.journal.1") { // the latter are those of release 0.9.0
+	for _, name := range append(journal.Files[:], "gregor.journal.0", "gregor.journal.1") { // the latter are those of release 0.9.0
 		if info, err := m.disk.Files.Stat(path.Join(dir, name)); err == nil && !info.Dir {
 			contents = append(contents, m.readFile(path.Join(dir, name)))
 		}
@@ -144,7 +144,7 @@ func (m *machine) journalFiles(dir string) (contents [][]byte) {
 
 func (m *machine) hasJournal() bool {
 	return slices.ContainsFunc(m.s.LogDirs, func(dir string) bool {
-		has, err := storage.HasJournal(m.disk.Files, dir)
+		has, err := journal.NeedsReplay(m.disk.Files, dir)
 		return has || err != nil
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
-	"github.com/gregor-broker/gregor/storage"
+	"github.com/gregor-broker/gregor/storage/inflate"
 )
 
 // content is what a letter copies of its record, and how the producer had compressed it.
@@ -86,7 +86,7 @@ const readBytes = 1 << 20
 
 // copiesOf returns the records of a log from an offset on.
 func copiesOf(ctx context.Context, log *replication.Partition, first, memoryLimit int64) *copies {
-	return &copies{ctx: ctx, log: log, maxDecompressed: storage.WholeBatchLimit(memoryLimit), next: first, offset: first - 1}
+	return &copies{ctx: ctx, log: log, maxDecompressed: inflate.WholeBatchLimit(memoryLimit), next: first, offset: first - 1}
 }
 
 // skipBucket continues with the first record on disk.

@@ -178,7 +178,7 @@ func (l *Log) hasBasisAbove(offset int64) bool {
 // CleanBeforeLastTwo is the clean offset that the log had before its cleaner raised it the last two times.
 func (l *Log) CleanBeforeLastTwo() int64 { return l.notes.Load().EarlierCleans[0] }
 
-// This file is the cleaner's part in the rules of internal/compaction. cleaner.Filter has the rest of rule C2.
+// The following is the cleaner's part in the rules of internal/compaction. cleaner.Filter has the rest of rule C2.
 
 // KeepRemovalsFrom gives the cleaner a function that it calls before each clean, and to plan one: tombstones and markers at or above the
 // returned offset stay, however old they are.

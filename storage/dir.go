@@ -24,7 +24,7 @@ import (
 
 // logDir is one of log.dirs. It goes offline with the first failed write, fsync or rename in it, for the life of the
 // process: after such an error nobody knows what the disk holds, and trying again can succeed with data lost (the kernel
-// drops dirty pages after a failed fsync). A lack of space is no such failure; see space.go.
+// drops dirty pages after a failed fsync). A lack of space is no such failure; see package space.
 type logDir struct {
 	watch  *diskwatch.Watch
 	fs     vfs.FS

@@ -17,7 +17,7 @@ import (
 
 // A stray is a directory named <topic>-<partition>.<unique>-stray. It holds records that were taken out of service although
 // nobody asked for their deletion: a whole log that the metadata has no place for (StrayLog), or the committed records that a
-// truncation removed (truncatecopy.go). A broker deletes no stray but an obsolete log (dir_obsolete.go). It never takes one back by
+// truncation removed (truncatecopy.go). A broker deletes no stray but an obsolete log. It never takes one back by
 // itself, because the stray may lack any amount of later history. Only an operator does: by hand, or with a restore of the metadata
 // (RecallStrays).
 
@@ -27,7 +27,7 @@ type strayLog struct {
 	name string // of its directory, within dir
 	tp   TopicPartition
 	id   TopicID
-	// obsolete is when the log was set aside as obsolete, or zero; see dir_obsolete.go.
+	// obsolete is when the log was set aside as obsolete, or zero.
 	obsolete time.Time
 }
 

@@ -14,24 +14,32 @@
 //     tail that the broker has set aside instead of deleting it.
 //   - A [Slice] is a byte range of a segment file that a read has returned.
 //
-// # Source files
+// # Packages and source files
 //
-// Begin with log.go and segment.go, then follow a batch through append.go and read.go. manager.go opens the directories.
+// The packages below this one do not know Log or Manager:
 //
-//	common types       types.go options.go config.go thresholds.go errors.go
-//	all logs           manager.go background.go close.go; lifecycle.go and freednames.go create and delete logs
-//	a log directory    dir*.go identity.go formats.go process.go stamp*.go probe.go; space*.go for a full disk
-//	segments           log.go segment*.go roll.go flush.go handle.go hardlink.go
-//	writes             check.go check_cost.go inflate.go validate a batch, and append.go writes it
-//	syncs              durable*.go syncer.go tail*.go make records durable, the short tails through journal*.go; writeback.go
-//	reads              read*.go slice.go lookup.go; index*.go seek.go scan.go find a position
-//	producers          producers.go snapshot*.go; for transactions verify.go txnindex.go aborted.go open_transactions.go
-//	stored offsets     checkpoint.go epochs.go logstart.go startnotes.go savedoffsets.go atomicfile.go
-//	removing records   retention.go age.go truncate*.go startover.go; copied.go keeps what the bucket lacks
-//	compaction         cleaner.go and cleanable.go choose a log, and compact*.go clean it; removals.go
-//	loading, recovery  recover*.go replay.go interrupted.go damage.go digest.go unmounted.go loadprogress.go
+//	journal, cleaner     make short tails durable; choose the logs to compact, and the records that stay
+//	logdir, space        the files of a log directory that belong to no log; its free space
+//	validate, inflate    check a batch; decompress it within a limit
+//	producers, index     a log's producers and transactions; the indexes of a segment
+//	logfile, format      read a .log file; name and encode the small files
+//	logconfig, vfs       the settings of a log; the file system
+//
+// In this package, begin with log.go and segment.go, then follow a batch through append.go and read.go.
+//
+//	all logs           manager.go load.go background.go close.go; lifecycle.go and freednames.go create and delete logs
+//	a log directory    dir*.go stamp.go; space.go for a full disk
+//	segments           log.go segment*.go roll.go flush.go hardlink.go
+//	writes             check.go append.go
+//	syncs              durable*.go syncer.go tail.go writeback.go; journal_source.go serves the journal
+//	reads              read*.go slice.go lookup.go waiting.go; seek.go and index_rebuilt.go find a position
+//	producers          producers.go snapshot_active.go transactions.go aborted.go
+//	stored offsets     epochs.go logstart.go savedoffsets.go
+//	removing records   retention.go age.go truncate*.go; copied.go keeps what the bucket lacks
+//	compaction         cleaner_source.go serves the cleaner; cleanable.go plans a clean, and compact*.go do it; removals.go
+//	loading, recovery  recover*.go replay.go journal_replay.go interrupted.go unmounted.go
 //	moves              move*.go take a log to another directory, and startup_moves.go resolves a move after a crash
-//	foreign records    draft*.go for a restore, import.go for a directory of Apache Kafka
+//	a restore          draft.go
 //
 // # On disk
 //
@@ -39,28 +47,28 @@
 //	  .lock                                     flock'ed while a broker uses the directory
 //	  meta.properties                           version=1, cluster.id, node.id, directory.id
 //	  gregor.stamp                              the last broker epoch and controller write that the
-//	                                            directory has seen (stamp.go)
+//	                                            directory has seen (format/stamp.go)
 //	  gregor.processes                          ids of the last processes that used the directory,
-//	                                            so that the broker knows them to be dead (process.go)
+//	                                            so that the broker knows them to be dead (logdir)
 //	  gregor.journal.a, gregor.journal.b        copies of the logs' newest records; only zeros after a
-//	                                            clean shutdown (journal.go, journal_format.go)
-//	  gregor.journal.0/                         while those may have records (journal_previous_release.go)
+//	                                            clean shutdown (journal/format.go)
+//	  gregor.journal.0/                         while those may have records (journal/previous_release.go)
 //	  .reserve                                  space that is released when the disk is full
-//	                                            (space_file.go)
+//	                                            (space/reserve_file.go)
 //	  .kafka_cleanshutdown                      {"version":0,"brokerEpoch":7,"directories":[<ids>]}
-//	                                            with all ids and digest.go's fields; only between a
+//	                                            with all ids and a digest of the logs; only between a
 //	                                            clean shutdown and the next start
 //	  recovery-point-offset-checkpoint          per log: everything below is durable, and
 //	                                            recovery need not read it
 //	  log-start-offset-checkpoint               per log, where it is not the first segment's base
 //	  gregor.log-starts                         log starts that DeleteRecords has raised, with their
-//	                                            leader epochs; until a clean shutdown (startnotes.go)
+//	                                            leader epochs; until a clean shutdown (logdir)
 //	  replication-offset-checkpoint             per log: the high watermark
 //	  cleaner-offset-checkpoint                 per compacted log: everything below was cleaned
 //	  orders-0/                                 <topic>-<partition>
 //	    partition.metadata                      version: 0, topic_id
 //	    leader-epoch-checkpoint                 where each leader epoch began
-//	    gregor.compaction                       what compaction has done to the log (compactstate.go)
+//	    gregor.compaction                       what compaction has done to the log (cleaner/state_file.go)
 //	    gregor.offsets                          log start and high watermark, for a log that leaves
 //	                                            the directory (savedoffsets.go)
 //	    00000000000000000000.log                batches, in order, with offsets from 0 on
@@ -76,7 +84,7 @@
 //	    moved-to, moved-from                    the directory that the log moves to, or came from;
 //	                                            only at the end of a move (move.go)
 //	  orders-1.18f0...-delete/                  a deleted partition, kept for file.delete.delay.ms
-//	  orders-3.5be1...-draft/                   a log that a restore is building (draft_resume.go)
+//	  orders-3.5be1...-draft/                   a log that a restore is building (draft.go)
 //	  orders-3.18f0...-stray/                   records that were set aside (dir_stray.go)
 //	  orders-2.5c1d...-future/                  copy of a log moving here from another directory
 //
@@ -97,8 +105,8 @@
 //   - An entry of the .timeindex has 12 bytes: the greatest timestamp of the segment so far (int64), and
 //     the relative last offset of the batch with that timestamp (int32). If the timestamp has grown, an
 //     entry is added with each entry of the .index, with each snapshot, and when the segment is sealed.
-//   - An entry of the .txnindex has 34 bytes (txnindex.go).
-//   - A .snapshot has a checksum, and entries of 50 bytes (snapshot.go).
+//   - An entry of the .txnindex has 34 bytes (index/aborted.go).
+//   - A .snapshot has a checksum, and entries of 50 bytes (producers/snapshot.go).
 //   - A checkpoint is a text file with a version (0), the number of entries, and one entry on each line.
 //
 // A lookup searches the .index or the .timeindex in its file, and verifies the entry against the .log
@@ -186,7 +194,7 @@
 //     snapshot of the first remaining segment durable. The checkpoint of the log start offset is written once
 //     a minute, so that offset may be lower after a power cut, and deleted records may then reappear.
 //   - The log start offset was checkpointed, but records below it were lost. The log is left empty at that
-//     offset, with the leader epoch of its last record (startnotes.go).
+//     offset, with the leader epoch of its last record (logdir).
 //   - The log was emptied to start at another offset. The snapshots are removed durably before the new
 //     segment is created, because the new log would otherwise have the producers of the old log.
 //   - The replacement of segments was interrupted. A .cleaned file is removed, with each .swap file that
@@ -210,7 +218,7 @@
 // after a failed fsync, so a second fsync succeeds. Reads still see such pages, so recovery reads past the page
 // cache, and writes the batches above the recovery point again (recover_rewrite.go).
 //
-// If an operation other than fsync finds no space, the directory is full, but stays online (space.go). Only an
+// If an operation other than fsync finds no space, the directory is full, but stays online (package space). Only an
 // operation that cannot be repeated, such as a truncation, takes the directory offline when the reserve is
 // used up.
 //
@@ -220,7 +228,7 @@
 //
 // Between Start and Close, the Manager has one goroutine that schedules the periodic tasks, one goroutine for
 // each running task (periodicTask in background.go), and log.cleaner.threads goroutines that clean compacted
-// logs (cleaner.go). A log directory has goroutines for its syncs while there are any (syncer.go). Everything
+// logs (package cleaner). A log directory has goroutines for its syncs while there are any (syncer.go). Everything
 // else runs on the caller's goroutine.
 //
 // Log.mu serializes the appends to one log. It is held during one positional write, but never while a file is
@@ -230,14 +238,14 @@
 //
 // This is the lock order. A lock may be taken while the locks to its left are held:
 //
-//	cleaner.resizing > cleaner.mu > segment.mu
+//	Cleaner.resizing > Cleaner.mu > segment.mu
 //	periodicTask.mu > logDir.changeMu > Log.housekeepingMu > Log.spareMu > Log.mu > segment.rebuilding > segment.mu
-//	segment.mu > index.mu, txnIndex.mu, metaTimestamp.mu
-//	Log.housekeepingMu > logDir.ckptMu > startNotes.mu, Manager.mu
-//	logDir.writingBack > segment.mu, handle.syncing
-//	Log.housekeepingMu > journal.writing > journal.mu, logDir.ckptMu
+//	segment.mu > Index.mu, Aborted.mu, metaTimestamp.mu
+//	Log.housekeepingMu > logDir.ckptMu > StartNotes.mu, Manager.mu
+//	logDir.writingBack > segment.mu, Handle.syncing
+//	Log.housekeepingMu > Journal.writing > Journal.mu, logDir.ckptMu
 //	innermost, holding nothing else: Manager.mu, syncer.mu, the pacers' locks, Log.tailMu,
-//	  Log.epochMu, background.mu, segmentCache.mu, handle.mu
+//	  Log.epochMu, background.mu, segmentCache.mu, Handle.mu
 //
 // Readers use immutable lists: Log.segs is replaced as a whole, and the end of the log (tail) changes
 // atomically. A reader first opens the segment, and then reads the end of the log. A truncation first

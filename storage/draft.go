@@ -18,7 +18,7 @@ import (
 )
 
 // Draft is a log that a restore builds from copied batches. Until Finish, its directory has a name that no start takes for a log's. The
-// next start removes what a killed process has left, unless it is resumed (draft_resume.go). One goroutine at a time may use a draft.
+// next start removes what a killed process has left, unless it is resumed. One goroutine at a time may use a draft.
 type Draft struct {
 	m   *Manager
 	log *Log

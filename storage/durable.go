@@ -4,7 +4,7 @@ import "github.com/gregor-broker/gregor/storage/logfile"
 
 // Records become durable in two ways. A flush (flush.go) syncs all files of a log, and moves its recovery point. A sync only makes the
 // records survive a power cut, in the directory's journal or in their segment, and leaves the indexes and the leader epochs to recovery.
-// Producers wait for syncs. This file is a log's part in them, tail_unsynced.go says what they have to write, and syncer.go runs them.
+// Producers wait for syncs. This file is a log's part in them, tail.go says what they have to write, and syncer.go runs them.
 
 // Durable is the offset below which the records survive a power cut. It is never below RecoveryPoint.
 func (l *Log) Durable() int64 {

@@ -13,7 +13,7 @@ import (
 
 // SetLogStartOffset makes all records below off unreadable (DeleteRecords); segments that lie below it wholly are deleted
 // by the next retention. An offset above the high watermark is kerr.OffsetOutOfRange; one that is not above the log start
-// does nothing. The new log start survives the end of the process (startnotes.go), and is durable after SyncStart or the next checkpoint.
+// does nothing. The new log start survives the end of the process (logdir.StartNotes), and is durable after SyncStart or the next checkpoint.
 // A call that ends with a storage error may still take effect after a restart.
 func (l *Log) SetLogStartOffset(off int64) error {
 	if cfg := l.cfg.Load(); cfg.Internal && !cfg.Compact && off > l.start.Load() {

@@ -27,7 +27,7 @@ import (
 //
 // or, before Switch succeeded, Abandon, which removes the copy, or Leave, after which the next start finds the copy.
 //
-// Copy is in movecopy.go, Switch and Finish are in moveswitch.go. move_status.go has the manager's view of all moves.
+// Copy is in movecopy.go, Switch and Finish are in moveswitch.go.
 //
 // # Why exactly one log is found after a crash
 //

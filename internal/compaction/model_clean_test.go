@@ -1,6 +1,6 @@
 package compaction
 
-// This file has the model's cleaner, which follows storage/compactrules.go and storage/compactbatch.go.
+// This file has the model's cleaner, which follows storage/compactstate.go and storage/cleaner/filter.go.
 
 // cleanJob is one run of a cleaner.
 type cleanJob struct {

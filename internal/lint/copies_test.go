@@ -40,7 +40,7 @@ var textPlumbing = []plumbing{
 		regexp.MustCompile(`\\ufeff|^"\\xff\\xfe"$|^"\\xfe\\xff"$|^unicode\.(BOMOverride|UTF16|UTF8BOM)$|^charmap\.`),
 		"textfile.Read, textfile.Secret, text.NewReader or text.TrimMark",
 		[]string{
-			"storage/checkpoint.go",      // stored data
+			"storage/format/read.go", "storage/logdir/identity.go", // stored data
 			"schema/schemacheck/json.go", // rejects a record that has the mark
 		},
 	},

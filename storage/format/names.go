@@ -42,7 +42,7 @@ const (
 	CleanedSuffix  = ".cleaned"    // being written by a replacement; removed at load
 	SwapSuffix     = ".swap"       // complete replacement; finished at load
 	TmpSuffix      = vfs.TmpSuffix // will be renamed when it is complete; removed at load
-	NextSuffix     = ".next"       // a segment that has not got its name yet; see roll.go
+	NextSuffix     = ".next"       // a segment that has not got its name yet
 )
 
 // FileName is the zero-padded name of a segment's file.

@@ -209,7 +209,7 @@ func (ix *Index) All() (entries []byte, err error) {
 	return entries, err
 }
 
-// Write brings the file up to date, and frees the memory of the older entries. Under Log.housekeepingMu.
+// Write brings the file up to date, and frees the memory of the older entries. Its calls must not overlap.
 func (ix *Index) Write(sync bool) error {
 	st := ix.state()
 	if !st.loaded {

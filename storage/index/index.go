@@ -25,7 +25,7 @@ type Env struct {
 }
 
 // Index is a sparse index of a segment: entries of a fixed size, in which both columns ascend. Only the newest entries are in memory.
-// The others are searched in the file (index_search.go), so the page cache is their cache. An index can always be rebuilt from the log.
+// The others are searched in the file (search.go), so the page cache is their cache. An index can always be rebuilt from the log.
 type Index struct {
 	env       *Env
 	Path      string

@@ -32,7 +32,7 @@ type place struct {
 }
 
 // Search finds the place of a key in a loaded index. Entries that are out of order are a *CorruptError. An entry that is in order can
-// still be wrong, so callers compare the entry with the log (seek.go).
+// still be wrong, so callers compare the entry with the log.
 func (ix *Index) Search(by column, key int64) (at place, err error) {
 	if at, found := ix.searchMemory(ix.state(), by, key); found {
 		return at, nil

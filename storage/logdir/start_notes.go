@@ -11,7 +11,7 @@ import (
 )
 
 // A log start that lies within the log's files is noted in a file of the log directory, with one write. So the log start survives the
-// end of the process, as an appended batch does. Log.SyncStart makes the notes durable before a purge is acknowledged.
+// end of the process, as an appended batch does. Sync makes the notes durable before a purge is acknowledged.
 //
 // With write.caching, nobody waits for that, and a note hides none of a log's records after the machine has restarted. Kafka Streams
 // deletes its input once it has committed its output, and a note that reached the disk before that output would let a power cut take both.

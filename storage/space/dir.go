@@ -24,7 +24,7 @@ import (
 //	no space for a write             spaceFS makes the directory full, and repeats the write if the reserve file can make room
 //
 // The bytes below the last level are for what frees the disk: retention, which writes indexes and a snapshot before it deletes,
-// the checkpoints, and an embedded etcd, which stores the operator's change. space_rolls.go keeps the upper levels from being
+// the checkpoints, and an embedded etcd, which stores the operator's change. Package storage rolls segments early, which keeps the upper levels from being
 // used up, and the segments of a full directory deletable.
 
 // DefaultReserve as Limits.MinFreeBytes is 5% of the volume, within 16 and 256 MiB, and at most a quarter of the volume.

@@ -11,7 +11,7 @@ import (
 )
 
 // Journal has the batches in the journal of a log directory. It is read without the broker's code, by the format that
-// storage/journal_format.go describes.
+// storage/journal/format.go describes.
 type Journal map[journaledLog][]journaledSpan
 
 type journaledLog struct {

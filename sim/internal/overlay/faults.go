@@ -33,7 +33,7 @@ var Faults = []Fault{
 	{"retention-takes-new-record", "aaf37f1", "^P1[78] ", "./storage TestRetentionKeepsWhatCameSince", []edit{
 		after("storage", "func (l *Log) forceRoll(end int64, now time.Time) (rolled bool, err error) {", "_ = l.makeSpare(); end = l.LogEndOffset()"),
 	}},
-	{"producers-expire-by-timestamp", "aacf198", "^P2 |OUT_OF_ORDER|UNKNOWN_PRODUCER", "./storage TestProducersExpireBySilence", []edit{unless("storage", "p.heard > 0"), unless("storage", "running < restartGrace")}},
+	{"producers-expire-by-timestamp", "aacf198", "^P2 |OUT_OF_ORDER|UNKNOWN_PRODUCER", "./storage TestProducersExpireBySilence", []edit{unless("storage/producers", "p.heard > 0"), unless("storage/producers", "running < restartGrace")}},
 	{"max-timestamp-after-delete-records", "1be45f2", "greatest timestamp", "./storage TestMaxTimestampAfterDeleteRecords", []edit{unless("storage", "(s.base < start || l.mayBeCompactedFrom(s.base))")}},
 	{"no-descriptor-fails-directory", "883c2b9", stuck + "|ended by itself", "./storage TestMomentWithoutDescriptors", []edit{after("storage/vfs", "func (p *Patient) Insist(op func() error) error {", "return op()")}},
 	{"recovery-cuts-at-cleaned-gap", "09e9db5", lost, "./storage TestWholeStrayWithGapsIsPutBack", []edit{after("storage", "func (l *Log) vouched(segs []*segment) (bases map[int64]bool, last int64) {", "return nil, 0")}},
@@ -41,11 +41,11 @@ var Faults = []Fault{
 		without("storage", "l.noteLoss(st, st.logStart)"),
 		without("storage", "m.compareDigest()"), // a second check for the same
 	}},
-	{"missing-txn-index-is-empty", "d233396", "^P5 ", "./storage TestWithoutIndexFiles", []edit{without("storage", "s.txns.lost = f.Size > 0")}},
+	{"missing-txn-index-is-empty", "d233396", "^P5 ", "./storage TestWithoutIndexFiles", []edit{after("storage/index", "func (t *Aborted) SetLost(lost bool) {", "return")}},
 	{"clean-goes-on-after-truncation", "8e2fb99", lost, "./storage TestCleanOfATruncatedLog", []edit{after("storage", "func (c *compaction) current() error {", "return c.l.alive()")}},
 	{"foreign-folder-is-deleted", "01516f7", "^foreign file", "./storage TestStrangersStay", []edit{
-		after("storage", "func parseAside(name string) (log, suffix string, ok bool) {",
-			"if strings.HasSuffix(name, deleteDirSuffix) { return name, deleteDirSuffix, true }"),
+		after("storage/format", "func ParseAside(name string) (log, suffix string, ok bool) {",
+			"if strings.HasSuffix(name, DeleteDirSuffix) { return name, DeleteDirSuffix, true }"),
 		after("storage", "func (m *Manager) removeNow(name string) error {", "return m.opts.FS.RemoveAll(name)"),
 	}},
 

@@ -18,39 +18,39 @@ var JournalSlips = []Fault{
 	}},
 	// If a sync in the segment has covered a part of the kept bytes, the entry gets that part instead of the tail, which no replay restores.
 	{"round-takes-the-first-kept-bytes", journalDoc, lostOrChanged, "", []edit{{
-		"storage/journal.go", "j.round = append(round, kept.bytes[int64(kept.len())-size:]...)",
-		"if PLANTED { kept.bytes = kept.bytes[:size] }; j.round = append(round, kept.bytes[int64(kept.len())-size:]...)",
+		"storage/journal_source.go", "copy(buffer, s.kept.bytes[",
+		"if PLANTED { s.kept.bytes = s.kept.bytes[:len(buffer)] }; copy(buffer, s.kept.bytes[",
 	}}},
 	// The records that replace the truncated ones count as durable at once, so a leader commits them before any sync.
 	{"truncation-keeps-the-synced-offset", journalDoc, lostOrChanged, "", []edit{{
-		"storage/tail_unsynced.go", "position{end: min(l.synced.end, offset)}",
+		"storage/tail.go", "position{end: min(l.synced.end, offset)}",
 		"position{end: func() int64 { if PLANTED { return l.synced.end }; return min(l.synced.end, offset) }()}",
 	}}},
 	// After a power cut during the release of the second file, the replay reads the newer file first, and its batches continue no log.
-	{"files-share-a-generation", journalDoc, lostOrChanged, "", []edit{without("storage", "j.generation++")}},
+	{"files-share-a-generation", journalDoc, lostOrChanged, "", []edit{without("storage/journal", "j.generation++")}},
 	// A full file stays valid after its release, so a truncation of its records writes no entry, and a replay brings them back.
 	{"released-file-keeps-its-first-page", journalDoc, lostOrChanged, "", []edit{after(
-		"storage", "func (j *journal) empty(f *journalFile, eraseFrom int64) error {",
-		"if !j.lacksSpace() { return f.erase(j.fs, eraseFrom, j.stopped.Load) }",
+		"storage/journal", "func (j *Journal) empty(f *journalFile, eraseFrom int64) error {",
+		"if !j.lacksSpace() { return f.erase(j.opts.Files, eraseFrom, j.opts.Stopped.Load) }",
 	)}},
 	// A log that has lost exactly one record in a power cut seems complete, and is not replayed.
 	{"summary-ends-at-the-last-offset", journalDoc, lostOrChanged, "", []edit{
-		{"storage/journal_summary.go", "l.end = b.LastOffset() + 1", "l.end = b.LastOffset() + 1; if PLANTED { l.end = b.LastOffset() }"},
+		{"storage/journal/summary.go", "l.end = b.LastOffset() + 1", "l.end = b.LastOffset() + 1; if PLANTED { l.end = b.LastOffset() }"},
 	}},
 	// The entry of a tail that spans a roll lacks the end of the old segment, which a power cut takes before that segment's flush.
 	{"rolled-tail-has-only-its-last-segment", journalDoc, lostOrChanged, "", []edit{{
-		"storage/tail_unsynced.go", "return append(ranges, segmentRange{seg, from, t.to.size}),",
+		"storage/tail.go", "return append(ranges, segmentRange{seg, from, t.to.size}),",
 		"if PLANTED { ranges, size = ranges[:0], 0 }; return append(ranges, segmentRange{seg, from, t.to.size}),",
 	}}},
 	// A round that a truncation has overtaken moves the synced offset up again, so the records that replace its own are committed unsynced.
 	{"truncation-does-not-void-the-round", journalDoc, lostOrChanged, "", []edit{{
-		"storage/tail_unsynced.go", "t.truncations == l.syncedTruncations && t.to.end > l.synced.end",
+		"storage/tail.go", "t.truncations == l.syncedTruncations && t.to.end > l.synced.end",
 		"(PLANTED || t.truncations == l.syncedTruncations) && t.to.end > l.synced.end",
 	}}},
 	// A release skips a log whose segment lacks only the last journaled tail, and a power cut then takes that tail.
 	{"file-notes-where-a-tail-begins", journalDoc, lostOrChanged, "", []edit{{
-		"storage/journal.go", "max(tail.to.end, j.current.logs[key].end)",
-		"max(func() int64 { if PLANTED { return tail.from.end }; return tail.to.end }(), j.current.logs[key].end)",
+		"storage/journal/journal.go", "max(extent.To, j.current.logs[key].end)",
+		"max(func() int64 { if PLANTED { return extent.From }; return extent.To }(), j.current.logs[key].end)",
 	}}},
 	// The recovery point passes records that only the journal has, so a release erases them without a sync, and a power cut takes them.
 	{"recovery-point-follows-the-journal", journalDoc, lostOrChanged, "", []edit{{
@@ -59,7 +59,7 @@ var JournalSlips = []Fault{
 	}}},
 	// After a power cut between the first round and the next checkpoint, the start finds no mark, and ignores the journal.
 	{"mark-is-set-after-its-checkpoint", journalDoc, lostOrChanged, "", []edit{
-		{"storage/journal.go", "j.marked.Store(true)", "if PLANTED { defer j.marked.Store(true) } else { j.marked.Store(true) }"},
+		{"storage/journal/journal.go", "j.marked.Store(true)", "if PLANTED { defer j.marked.Store(true) } else { j.marked.Store(true) }"},
 	}},
 	// A clean shutdown does not flush a log that is durable in the journal, and erases the journal, so a power cut takes the log's end.
 	{"shutdown-trusts-the-journal", journalDoc, lostOrChanged, "", []edit{{
@@ -68,9 +68,9 @@ var JournalSlips = []Fault{
 	}}},
 	// A truncation that is the last entry of its round is not read, so the replay after a kill brings the truncated records back.
 	{"reading-misses-a-last-empty-entry", journalDoc, lostOrChanged, "", []edit{{
-		"storage/journal_format.go", "for len(round) >= journalEntryHeader {",
-		"for len(round) > journalEntryHeader || !PLANTED && len(round) == journalEntryHeader {",
+		"storage/journal/format.go", "for len(round) >= entryHeaderSize {",
+		"for len(round) > entryHeaderSize || !PLANTED && len(round) == entryHeaderSize {",
 	}}},
 	// A truncation in the older file seems to follow the first entries of the newer one, so the replay after a power cut skips their records.
-	{"entries-are-numbered-in-each-file", journalDoc, lostOrChanged, "", []edit{after("storage", "for _, f := range s.replayed {", "n = 0")}},
+	{"entries-are-numbered-in-each-file", journalDoc, lostOrChanged, "", []edit{after("storage/journal", "for _, f := range s.replayed {", "n = 0")}},
 }

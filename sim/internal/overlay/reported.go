@@ -3,13 +3,13 @@ package overlay
 // Reported are bugs that were published of other brokers, written into gregor. Each row names its report.
 var Reported = []Fault{
 	{"batch-overtakes-failed-one", "KAFKA-15591", "OUT_OF_ORDER", "./broker/handler TestNoBatchOvertakesOneThatTheAuthorizerRejected", []edit{unless("broker/handler", "r.Conn.retries.overtakenBy(w, c.req.Version, now)")}},
-	{"only-last-batch-is-remembered", "Redpanda 3039", "OUT_OF_ORDER", "./storage TestSequencesLikeKafka", []edit{unless("storage", "pb.lastSeq == last && pb.firstSeq() == first"), {
-		"storage/producers.go", "first, last := b.BaseSequence(), b.LastSequence()",
+	{"only-last-batch-is-remembered", "Redpanda 3039", "OUT_OF_ORDER", "./storage TestSequencesLikeKafka", []edit{unless("storage/producers", "pb.lastSeq == last && pb.firstSeq() == first"), {
+		"storage/producers/state.go", "first, last := b.BaseSequence(), b.LastSequence()",
 		"first, last := b.BaseSequence(), b.LastSequence(); if pb := p.last(); PLANTED && pb != nil && pb.lastSeq == last { return pb }",
 	}}},
 	{"pending-offset-is-ignored", "Redpanda 9571", "^P[35] ", "./coordinator/group TestTransactionalOffsetsWaitForTheMarker", []edit{unless("coordinator/group", "requireStable && g.isUnstable(tp)")}},
 	{"late-write-opens-transaction", "KAFKA-14053", "P4 unseen|^P[235] ", "./storage TestSequencesLikeKafka", []edit{
-		unless("storage", "p != nil && b.ProducerEpoch() < p.epoch"),
+		unless("storage/producers", "p != nil && b.ProducerEpoch() < p.epoch"),
 		after("broker/handler", "ProducerID: -1, VerifyOnly: !bumps}", "verify = bumps"),
 	}},
 	// This flaw is in the protocol. The broker stays as it is, and the client keeps its epoch while an EndTxn request is delayed.

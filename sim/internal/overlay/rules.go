@@ -47,7 +47,7 @@ var Rules = []Fault{
 	}},
 
 	{"snapshot-before-its-records-are-synced", "storage/doc.go", "^P20 lost on disk", "./storage TestPowerCuts", []edit{
-		after("storage", "s.times.path, s.txns.path, tmp} {", "if name == s.name(logSuffix) { continue }"),
+		after("storage", "s.times.Path, s.txns.Path, tmp} {", "if name == s.name(format.LogSuffix) { continue }"),
 	}},
 	{"snapshot-survives-a-truncation", "storage/doc.go", "^P20 snapshot", "", []edit{
 		after("storage", "func (l *Log) dropSnapshotsAbove(end int64) error {", "return l.removeSnapshots(func(o int64) bool { return o > end && !slices.Contains(l.innerSnapshots, o) })"),
@@ -70,7 +70,7 @@ var Rules = []Fault{
 		after("replication", "func (l *leadership) lowestClean() int64 {", "return math.MaxInt64"),
 	}},
 	{"epoch-loses-its-first-batch", "rule C2", "C2: |^P(1|5|19|20) ", "", []edit{
-		unless("storage", "f.limits.followsRules && b.LeaderEpoch() > f.epoch"),
+		unless("storage/cleaner", "f.Limits.FollowsRules && b.LeaderEpoch() > f.Epoch"),
 	}},
 	{"truncated-replica-keeps-its-gaps", "rule C4", "^P19 .*the key ", "./replication TestReplicaThatCompactedInFavorOfLostRecordsStartsOver", []edit{
 		unless("internal/compaction", "follower.Basis.Offset > leaderStart && !leaderHas(follower.Basis)"),

@@ -1,0 +1,2 @@
+// Package logconfig has the topic settings that a log obeys.
+package logconfig

@@ -126,7 +126,7 @@ func TestBalanceStatusNamesTheThrottleOfLongMoves(t *testing.T) {
 func TestBrokerCommands(t *testing.T) {
 	t.Parallel()
 	brokers := brokertest.StartCluster(t, 2)
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Addr()))
+	client, err := newClient(t, kgo.SeedBrokers(brokers[0].Addr()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 func runWith(t *testing.T, addr, line string, properties []string) (string, error) {
 	var out strings.Builder
 	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(&cli.Session{Out: &out, Err: &out})...)
+	root.AddCommand(short.Commands(&cli.Session{Out: &out, Err: &out, Dial: dialer(t)})...)
 	args := append(strings.Fields(line), "-b", addr, "--timeout=2m") // for a busy machine
 	for _, p := range properties {
 		args = append(args, "-X", p)
@@ -44,41 +44,42 @@ func wantPrinted(t *testing.T, addr, line, pattern string, properties ...string)
 }
 
 func TestWhoUsesTheCluster(t *testing.T) {
-	t.Parallel()
-	addr := brokertest.Start(t).Addr()
-	for _, step := range [][2]string{
-		{"topic create legacy", "legacy"},
-		{"produce orders a b -X client.id=shop-producer-1", "2 records"},
-		{"produce orders c -X client.id=rdkafka", "1 record"},
-		{"consume orders -g job-17 -n 1 -X client.id=\x1b[2Jevil", "a"},
-		{"client list", `\\x1b\[2Jevil +ANONYMOUS +1 +\d+ +- +orders +job\* +gregor cli(?s:.*)\n127.0.0.1 (?s:.*)\nshop .* orders +- +- (?s:.*)Set client.id`},
-		{"client list -o json", `"application": "shop",(?s:.*)"writes": \[\s+"orders"(?s:.*)"missing": \[\]`},
-		{"client list --by user", `\n\* +ANONYMOUS .* orders +orders +job\*`},
-		{"client list --by host", "failed: .*application or user"},
-		{"client list -t orders", `shop +ANONYMOUS +writes +\d+ B.*\n.*evil +ANONYMOUS +reads`},
-		{"topic describe orders legacy", `\norders\nPARTITION.*\n.*\n$`},
-		{"topic describe orders -o json", `"clients": (?s:.*)"application": "shop"`},
-		{"client describe shop", `^shop  User:ANONYMOUS\n.*\nwrites +orders(?s:.*)requests +Produce`},
-		{"client describe nobody", `failed: no application "nobody"`},
-		{"top", `^APPLICATION .* MOSTLY\ngregor-cli `},
-		{"topic list --unused 7d", `^failed: it is unknown which topics are unused: a broker started \w+ ago`},
-		{"topic list --unused 1ms", `READ\n(legacy +- +- +not in the \w+ observed\n)?orders +\d`},
-		{"topic list --unused 1ms -o json", `"topic": "orders",(?s:.*)"readMs": \d+,\s+"observedMs"`},
-		{"topic list --unused soon", "failed: .*such as 7d"},
-		{"topic describe missing", "failed: there is no topic"},
-		{"doctor", `\nApplications:\n\nNOTE (?s:.*)gregor topic create missing -b ` + addr + `\n`},
-		{"topic create small -c max.message.bytes=10", "small"},
-		{"produce small x -X client.id=shop", "failed"},
-		{"client describe shop", `MESSAGE_TOO_LARGE +ANONYMOUS +Produce +topic small`},
-		{"doctor", `^The checks of the cluster itself found no problem(?s:.*)failed: found 1 problem`},
-		{"doctor --scope cluster", `^No problems found(?s:.*)\n$`},
-	} {
-		wantPrinted(t, addr, step[0], step[1])
-	}
-	screen, err := runOnTerminal(t, "topic", "describe", "orders", "legacy", "-b", addr, "--timeout=2m")
-	if err != nil || !regexp.MustCompile(`\norders\n.*\n.*\n\nAPPLICATION(?s:.*)shop +ANONYMOUS +writes`).MatchString(screen) {
-		t.Errorf("topic describe on a terminal: %v\n%s", err, screen)
-	}
+	simulate(t, func(t *testing.T) {
+		addr := startBroker(t).Addr()
+		for _, step := range [][2]string{
+			{"topic create legacy", "legacy"},
+			{"produce orders a b -X client.id=shop-producer-1", "2 records"},
+			{"produce orders c -X client.id=rdkafka", "1 record"},
+			{"consume orders -g job-17 -n 1 -X client.id=\x1b[2Jevil", "a"},
+			{"client list", `\\x1b\[2Jevil +ANONYMOUS +1 +\d+ +- +orders +job\* +gregor cli(?s:.*)\n127.0.0.1 (?s:.*)\nshop .* orders +- +- (?s:.*)Set client.id`},
+			{"client list -o json", `"application": "shop",(?s:.*)"writes": \[\s+"orders"(?s:.*)"missing": \[\]`},
+			{"client list --by user", `\n\* +ANONYMOUS .* orders +orders +job\*`},
+			{"client list --by host", "failed: .*application or user"},
+			{"client list -t orders", `shop +ANONYMOUS +writes +\d+ B.*\n.*evil +ANONYMOUS +reads`},
+			{"topic describe orders legacy", `\norders\nPARTITION.*\n.*\n$`},
+			{"topic describe orders -o json", `"clients": (?s:.*)"application": "shop"`},
+			{"client describe shop", `^shop  User:ANONYMOUS\n.*\nwrites +orders(?s:.*)requests +Produce`},
+			{"client describe nobody", `failed: no application "nobody"`},
+			{"top", `^APPLICATION .* MOSTLY\ngregor-cli `},
+			{"topic list --unused 7d", `^failed: it is unknown which topics are unused: a broker started \w+ ago`},
+			{"topic list --unused 1ms", `READ\n(legacy +- +- +not in the \w+ observed\n)?orders +\d`},
+			{"topic list --unused 1ms -o json", `"topic": "orders",(?s:.*)"readMs": \d+,\s+"observedMs"`},
+			{"topic list --unused soon", "failed: .*such as 7d"},
+			{"topic describe missing", "failed: there is no topic"},
+			{"doctor", `\nApplications:\n\nNOTE (?s:.*)gregor topic create missing -b ` + addr + `\n`},
+			{"topic create small -c max.message.bytes=10", "small"},
+			{"produce small x -X client.id=shop", "failed"},
+			{"client describe shop", `MESSAGE_TOO_LARGE +ANONYMOUS +Produce +topic small`},
+			{"doctor", `^The checks of the cluster itself found no problem(?s:.*)failed: found 1 problem`},
+			{"doctor --scope cluster", `^No problems found(?s:.*)\n$`},
+		} {
+			wantPrinted(t, addr, step[0], step[1])
+		}
+		screen, err := runOnTerminal(t, "topic", "describe", "orders", "legacy", "-b", addr, "--timeout=2m")
+		if err != nil || !regexp.MustCompile(`\norders\n.*\n.*\n\nAPPLICATION(?s:.*)shop +ANONYMOUS +writes`).MatchString(screen) {
+			t.Errorf("topic describe on a terminal: %v\n%s", err, screen)
+		}
+	})
 }
 
 func TestUnusedIsUnknownWithoutABroker(t *testing.T) {
@@ -105,41 +106,43 @@ func TestClientsOfOtherUsers(t *testing.T) {
 }
 
 func TestLagOfPartitionsThatNoMemberReads(t *testing.T) {
-	t.Parallel()
-	addr := brokertest.Start(t).Addr()
-	wantPrinted(t, addr, "produce orders a", "1 record")
-	member, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.MetadataMaxAge(time.Hour))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer member.Close()
-	if err := member.PollFetches(t.Context()).Err(); err != nil {
-		t.Fatal(err)
-	}
-	wantPrinted(t, addr, "topic alter orders -p 2", "orders")
-	wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
-	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
-	wantPrinted(t, addr, "group list -o json", `"lag": ?4,\s*"atMost": ?true`)
+	simulate(t, func(t *testing.T) {
+		addr := startBroker(t).Addr()
+		wantPrinted(t, addr, "produce orders a", "1 record")
+		member, err := newClient(t, kgo.SeedBrokers(addr), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.MetadataMaxAge(time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer member.Close()
+		if err := member.PollFetches(t.Context()).Err(); err != nil {
+			t.Fatal(err)
+		}
+		wantPrinted(t, addr, "topic alter orders -p 2", "orders")
+		wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
+		wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
+		wantPrinted(t, addr, "group list -o json", `"lag": ?4,\s*"atMost": ?true`)
+	})
 }
 
 func TestLagOfAStoppedGroupCountsPartitionsWithoutAnOffset(t *testing.T) {
-	t.Parallel()
-	addr := brokertest.Start(t).Addr()
-	wantPrinted(t, addr, "topic create orders -p 2", "orders")
-	wantPrinted(t, addr, "produce orders -p 0 a", "1 record")
-	wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
-	member, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer member.Close()
-	first := &kgo.Record{Topic: "orders", LeaderEpoch: -1}
-	if err := errors.Join(member.PollFetches(t.Context()).Err(), member.CommitRecords(t.Context(), first), member.LeaveGroupContext(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	if err := kadm.NewClient(member).CommitAllOffsets(t.Context(), "assigns", kadm.OffsetsFromRecords(*first)); err != nil {
-		t.Fatal(err)
-	}
-	wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
-	wantPrinted(t, addr, "group list", `assigns +Empty +0 +0\nbilling +Empty +0 +3\n`)
+	simulate(t, func(t *testing.T) {
+		addr := startBroker(t).Addr()
+		wantPrinted(t, addr, "topic create orders -p 2", "orders")
+		wantPrinted(t, addr, "produce orders -p 0 a", "1 record")
+		wantPrinted(t, addr, "produce orders -p 1 a b c", "3 records")
+		member, err := newClient(t, kgo.SeedBrokers(addr), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer member.Close()
+		first := &kgo.Record{Topic: "orders", LeaderEpoch: -1}
+		if err := errors.Join(member.PollFetches(t.Context()).Err(), member.CommitRecords(t.Context(), first), member.LeaveGroupContext(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if err := kadm.NewClient(member).CommitAllOffsets(t.Context(), "assigns", kadm.OffsetsFromRecords(*first)); err != nil {
+			t.Fatal(err)
+		}
+		wantPrinted(t, addr, "group lag billing", `billing +orders +1 +- +3 +3 `)
+		wantPrinted(t, addr, "group list", `assigns +Empty +0 +0\nbilling +Empty +0 +3\n`)
+	})
 }

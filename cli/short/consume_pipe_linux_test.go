@@ -25,7 +25,7 @@ func TestConsumeCommitsNothingThatIsUnreadInItsPipe(t *testing.T) {
 			t.Fatal(err)
 		}
 		root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-		root.AddCommand(short.Commands(&cli.Session{Out: out, Err: io.Discard})...)
+		root.AddCommand(short.Commands(&cli.Session{Out: out, Err: io.Discard, Dial: dialer(t)})...)
 		root.SetArgs([]string{"consume", "t", "-g", "g", "-n", "3", "-b", b.Addr()})
 		ended := make(chan error, 1)
 		go func() { ended <- errors.Join(root.ExecuteContext(t.Context()), out.Close()) }()

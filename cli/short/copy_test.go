@@ -20,7 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/cli/short"
 )
 
-func targetOptions(b *brokertest.Broker) string {
+func targetOptions(b broker) string {
 	return " --target-brokers " + b.Addr() + " --target-registry " + b.SchemaRegistryURL()
 }
 
@@ -76,46 +76,47 @@ func TestCopyKeepsRecords(t *testing.T) {
 }
 
 func TestCopySelectsAndChangesRecords(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("t", 1, "cleanup.policy=compact", "delete.retention.ms=5000")
-	b.CreateTopic("stamped", 1, "message.timestamp.type=LogAppendTime")
-	b.CreateTopic("brief", 1, "retention.ms=3600000")
-	must(t, b.Addr(), `{"key":"a","value":"0","time":"2020-01-01T00:00:00Z"}`, "produce t -i json")
-	must(t, b.Addr(), "", "produce t -k : -H attempts=3 -H trace=7 b:1 a:2 c:3")
-	runRecordSteps(t, b, []recordStep{
-		{line: "copy t all", says: "created all with 1 partition, cleanup.policy=compact, delete.retention.ms=5000\n4 records written to all\n"},
-		{line: "copy t range --from 1 --to 3"},
-		{line: "copy t range --key a"},
-		{line: "copy t range --from -2 -n 1"},
-		{line: "consume range", out: "1\n2\n0\n2\n2\n"},
-		{line: "copy t headers --from 3 --drop-header attempts -H replayed=yes"},
-		{line: "copy t range --from end", says: "0 records written to range"},
-		{line: "copy t range --key z", err: `found no record with the key "z"`},
-		{line: "copy t range --from 1700000000000", err: "if you mean a time"},
-		{line: "copy t range -p 1", err: "t has no partition 1"},
-		{line: "copy t t", err: "it is the source itself"},
-		{line: "copy t t --to 2", err: "it is the source itself"},
-		{line: "copy t t -f --allow same-topic", err: "would never end"},
-		{line: "copy missing range", err: "there is no topic missing"},
-		{line: "copy t stamped", err: "add --new-timestamps"},
-		{line: "copy t stamped --new-timestamps", says: "4 records"},
-		{line: "copy t brief", err: "t-0 has records that are older than the 60m"},
-		{line: "copy t brief --key a", says: "0 records", err: "offset 0 of t-0: time: the record is of 2020"},
-		{line: "copy t brief --from 1", says: "3 records"},
-		{line: "copy t brief --new-timestamps", says: "4 records"},
-		{line: "copy t brief --allow expired", says: "4 records"},
-		{line: "copy t new --allow unordered", err: "choose from expired"},
-		{line: "copy t new -z rar", err: "Unknown compression"},
-		{line: "copy t new --rate 0", err: "--rate is a number"},
-		{line: "copy t new -g replay", err: "-g creates none"},
-		{line: "copy t new --target-brokers=", err: "--target-brokers is empty"},
-		{line: "consume new", err: "there is no topic new"},
-		{line: "copy t t --allow same-topic", says: "4 records"},
-	}...)
-	if out := must(t, b.Addr(), "", "consume headers -o json"); !strings.Contains(out, `"headers":[{"key":"trace","value":"7"},{"key":"replayed","value":"yes"}]`) {
-		t.Error(out)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("t", 1, "cleanup.policy=compact", "delete.retention.ms=5000")
+		b.CreateTopic("stamped", 1, "message.timestamp.type=LogAppendTime")
+		b.CreateTopic("brief", 1, "retention.ms=3600000")
+		must(t, b.Addr(), `{"key":"a","value":"0","time":"2020-01-01T00:00:00Z"}`, "produce t -i json")
+		must(t, b.Addr(), "", "produce t -k : -H attempts=3 -H trace=7 b:1 a:2 c:3")
+		runRecordSteps(t, b, []recordStep{
+			{line: "copy t all", says: "created all with 1 partition, cleanup.policy=compact, delete.retention.ms=5000\n4 records written to all\n"},
+			{line: "copy t range --from 1 --to 3"},
+			{line: "copy t range --key a"},
+			{line: "copy t range --from -2 -n 1"},
+			{line: "consume range", out: "1\n2\n0\n2\n2\n"},
+			{line: "copy t headers --from 3 --drop-header attempts -H replayed=yes"},
+			{line: "copy t range --from end", says: "0 records written to range"},
+			{line: "copy t range --key z", err: `found no record with the key "z"`},
+			{line: "copy t range --from 1700000000000", err: "if you mean a time"},
+			{line: "copy t range -p 1", err: "t has no partition 1"},
+			{line: "copy t t", err: "it is the source itself"},
+			{line: "copy t t --to 2", err: "it is the source itself"},
+			{line: "copy t t -f --allow same-topic", err: "would never end"},
+			{line: "copy missing range", err: "there is no topic missing"},
+			{line: "copy t stamped", err: "add --new-timestamps"},
+			{line: "copy t stamped --new-timestamps", says: "4 records"},
+			{line: "copy t brief", err: "t-0 has records that are older than the 60m"},
+			{line: "copy t brief --key a", says: "0 records", err: "offset 0 of t-0: time: the record is of 2020"},
+			{line: "copy t brief --from 1", says: "3 records"},
+			{line: "copy t brief --new-timestamps", says: "4 records"},
+			{line: "copy t brief --allow expired", says: "4 records"},
+			{line: "copy t new --allow unordered", err: "choose from expired"},
+			{line: "copy t new -z rar", err: "Unknown compression"},
+			{line: "copy t new --rate 0", err: "--rate is a number"},
+			{line: "copy t new -g replay", err: "-g creates none"},
+			{line: "copy t new --target-brokers=", err: "--target-brokers is empty"},
+			{line: "consume new", err: "there is no topic new"},
+			{line: "copy t t --allow same-topic", says: "4 records"},
+		}...)
+		if out := must(t, b.Addr(), "", "consume headers -o json"); !strings.Contains(out, `"headers":[{"key":"trace","value":"7"},{"key":"replayed","value":"yes"}]`) {
+			t.Error(out)
+		}
+	})
 }
 
 func TestCopyTakesNoTargetFromTheEnvironment(t *testing.T) {
@@ -126,133 +127,138 @@ func TestCopyTakesNoTargetFromTheEnvironment(t *testing.T) {
 }
 
 func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	var keys string
-	for i := range 40 {
-		keys += fmt.Sprintf("c%d:v\n", i)
-	}
-	fill := func(topic string, partitions int, partitioner string) {
-		b.CreateTopic(topic, partitions)
-		if partitioner != "" {
-			must(t, b.Addr(), keys, "produce -k : --partitioner "+partitioner+" "+topic)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		var keys string
+		for i := range 40 {
+			keys += fmt.Sprintf("c%d:v\n", i)
 		}
-	}
-	places := func(topic string) []string {
-		return slices.Compact(slices.Sorted(strings.Lines(must(t, b.Addr(), "", "consume --format {{.Key}}:{{.Partition}} "+topic))))
-	}
-	fill("crc", 3, "consistent_random")
-	fill("single", 1, "murmur2")
-	fill("grown", 2, "murmur2")
-	must(t, b.Addr(), "", "topic alter grown -p 3")
-	must(t, b.Addr(), strings.Repeat(keys, 12), "produce grown -k :") // the latest keys hide the older ones
-	for i, c := range []struct {
-		source           string
-		partitions       int
-		has, flags, want string
-	}{
-		{"crc", 3, "", "", "consistent_random"},
-		{"crc", 5, "", "", "consistent_random"},
-		{"crc", 3, "fnv1a", "", "fnv1a"},
-		{"crc", 5, "", "--partitioner murmur2", "murmur2"},
-		{"single", 4, "consistent", "", "consistent"},
-		{"single", 4, "", "--partitioner consistent", "consistent"},
-		{"grown", 4, "", "--partitioner murmur2", "murmur2"},
-	} {
-		target, model := fmt.Sprint("target", i), fmt.Sprint("model", i)
-		fill(target, c.partitions, c.has)
-		fill(model, c.partitions, c.want)
-		must(t, b.Addr(), "", fmt.Sprintf("copy %s %s %s", c.source, target, c.flags))
-		if got, want := places(target), places(model); !slices.Equal(got, want) {
-			t.Errorf("%v: the keys are in %q, want %q", c, got, want)
+		fill := func(topic string, partitions int, partitioner string) {
+			b.CreateTopic(topic, partitions)
+			if partitioner != "" {
+				must(t, b.Addr(), keys, "produce -k : --partitioner "+partitioner+" "+topic)
+			}
 		}
-	}
-	// The latest records of the source have no keys, so they fit any hash.
-	fill("of-java", 3, "murmur2")
-	want := places("of-java")
-	for p := range 3 {
-		must(t, b.Addr(), strings.Repeat("v\n", 100), fmt.Sprint("produce crc -p ", p))
-	}
-	must(t, b.Addr(), "", "copy crc of-java --to -100")
-	if got := places("of-java"); !slices.Equal(got, want) {
-		t.Errorf("the keys are in %q, want %q", got, want)
-	}
-	fill("two", 2, "")
-	fill("mixed", 3, "murmur2")
-	must(t, b.Addr(), keys, "produce mixed -k : --partitioner fnv1a")
-	runRecordSteps(t, b, []recordStep{
-		{line: "copy single two", err: "several partitioners fit"},
-		{line: "copy grown two", err: "could end with an older value"},
-		{line: "copy crc mixed --to -100", says: "0 records", err: "it is unknown where this key belongs"},
-		{line: "copy crc two --keep-partitions", err: "two has no partition 2"},
-		{line: "copy crc mixed --to -100 --keep-partitions", says: "40 records"},
-	}...)
+		places := func(topic string) []string {
+			return slices.Compact(slices.Sorted(strings.Lines(must(t, b.Addr(), "", "consume --format {{.Key}}:{{.Partition}} "+topic))))
+		}
+		fill("crc", 3, "consistent_random")
+		fill("single", 1, "murmur2")
+		fill("grown", 2, "murmur2")
+		must(t, b.Addr(), "", "topic alter grown -p 3")
+		must(t, b.Addr(), strings.Repeat(keys, 12), "produce grown -k :") // the latest keys hide the older ones
+		for i, c := range []struct {
+			source           string
+			partitions       int
+			has, flags, want string
+		}{
+			{"crc", 3, "", "", "consistent_random"},
+			{"crc", 5, "", "", "consistent_random"},
+			{"crc", 3, "fnv1a", "", "fnv1a"},
+			{"crc", 5, "", "--partitioner murmur2", "murmur2"},
+			{"single", 4, "consistent", "", "consistent"},
+			{"single", 4, "", "--partitioner consistent", "consistent"},
+			{"grown", 4, "", "--partitioner murmur2", "murmur2"},
+		} {
+			target, model := fmt.Sprint("target", i), fmt.Sprint("model", i)
+			fill(target, c.partitions, c.has)
+			fill(model, c.partitions, c.want)
+			must(t, b.Addr(), "", fmt.Sprintf("copy %s %s %s", c.source, target, c.flags))
+			if got, want := places(target), places(model); !slices.Equal(got, want) {
+				t.Errorf("%v: the keys are in %q, want %q", c, got, want)
+			}
+		}
+		// The latest records of the source have no keys, so they fit any hash.
+		fill("of-java", 3, "murmur2")
+		want := places("of-java")
+		for p := range 3 {
+			must(t, b.Addr(), strings.Repeat("v\n", 100), fmt.Sprint("produce crc -p ", p))
+		}
+		must(t, b.Addr(), "", "copy crc of-java --to -100")
+		if got := places("of-java"); !slices.Equal(got, want) {
+			t.Errorf("the keys are in %q, want %q", got, want)
+		}
+		fill("two", 2, "")
+		fill("mixed", 3, "murmur2")
+		must(t, b.Addr(), keys, "produce mixed -k : --partitioner fnv1a")
+		runRecordSteps(t, b, []recordStep{
+			{line: "copy single two", err: "several partitioners fit"},
+			{line: "copy grown two", err: "could end with an older value"},
+			{line: "copy crc mixed --to -100", says: "0 records", err: "it is unknown where this key belongs"},
+			{line: "copy crc two --keep-partitions", err: "two has no partition 2"},
+			{line: "copy crc mixed --to -100 --keep-partitions", says: "40 records"},
+		}...)
+	})
 }
 
 func TestCopyCommitsOnlyWhatTheTargetHas(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("dead", 2)
-	b.CreateTopic("jobs", 2, "max.message.bytes=1000")
-	large := strings.Repeat("x", 2000)
-	must(t, b.Addr(), "", "produce dead -p 1 a b "+large+" c")
-	const line = "copy dead jobs -g replay"
-	runRecordSteps(t, b, recordStep{line: line, says: "2 records written", err: "offset 2 of dead-1"})
-	wantPrinted(t, b.Addr(), "group lag replay", `dead +1 +2 +4 +2 `)
-	must(t, b.Addr(), "", "topic alter jobs -c max.message.bytes=10000")
-	runRecordSteps(t, b, []recordStep{
-		{line: line + " -n 1", says: "1 record written"},
-		{line: line + " --rate 1000", says: "1 record written"},
-		{line: line, says: "0 records written"},
-		{line: "consume jobs", out: "a\nb\n" + large + "\nc\n"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("dead", 2)
+		b.CreateTopic("jobs", 2, "max.message.bytes=1000")
+		large := strings.Repeat("x", 2000)
+		must(t, b.Addr(), "", "produce dead -p 1 a b "+large+" c")
+		const line = "copy dead jobs -g replay"
+		runRecordSteps(t, b, recordStep{line: line, says: "2 records written", err: "offset 2 of dead-1"})
+		wantPrinted(t, b.Addr(), "group lag replay", `dead +1 +2 +4 +2 `)
+		must(t, b.Addr(), "", "topic alter jobs -c max.message.bytes=10000")
+		runRecordSteps(t, b, []recordStep{
+			{line: line + " -n 1", says: "1 record written"},
+			{line: line + " --rate 1000", says: "1 record written"},
+			{line: line, says: "0 records written"},
+			{line: "consume jobs", out: "a\nb\n" + large + "\nc\n"},
+		}...)
 
-	// A batch that the target rejects takes its later records along.
-	must(t, b.Addr(), "", "topic alter jobs -c cleanup.policy=compact")
-	must(t, b.Addr(), "d\ne\nf\n", "produce dead -p 1")
-	runRecordSteps(t, b, recordStep{line: line, says: "0 records written", err: "offset 4 of dead-1"})
-	wantPrinted(t, b.Addr(), "group lag replay", `dead +1 +4 +7 +3 `)
+		// A batch that the target rejects takes its later records along.
+		must(t, b.Addr(), "", "topic alter jobs -c cleanup.policy=compact")
+		must(t, b.Addr(), "d\ne\nf\n", "produce dead -p 1")
+		runRecordSteps(t, b, recordStep{line: line, says: "0 records written", err: "offset 4 of dead-1"})
+		wantPrinted(t, b.Addr(), "group lag replay", `dead +1 +4 +7 +3 `)
+	})
 }
 
 func TestCopyStopsAtTheRecordThatTheTargetRejects(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("dead", 1)
-	b.CreateTopic("state", 1, "cleanup.policy=compact")
-	const line = "copy dead state -g replay"
-	runRecordSteps(t, b, []recordStep{
-		{line: "produce dead -i json", in: `{"key":"a","value":"1"} {"key":"b","value":"2"} {"value":"no key"} {"key":"c","value":"3"}`},
-		{line: line, says: "2 records written", err: "gregor group reset replay -t dead -p 0 --to 3"},
-		{line: "group reset replay -t dead -p 0 --to 3", out: "TOPIC  PARTITION  OLD  NEW\ndead           0  2      3\n"},
-		{line: line, says: "1 record written"},
-		{line: "consume state", out: "1\n2\n3\n"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("dead", 1)
+		b.CreateTopic("state", 1, "cleanup.policy=compact")
+		const line = "copy dead state -g replay"
+		runRecordSteps(t, b, []recordStep{
+			{line: "produce dead -i json", in: `{"key":"a","value":"1"} {"key":"b","value":"2"} {"value":"no key"} {"key":"c","value":"3"}`},
+			{line: line, says: "2 records written", err: "gregor group reset replay -t dead -p 0 --to 3"},
+			{line: "group reset replay -t dead -p 0 --to 3", out: "TOPIC  PARTITION  OLD  NEW\ndead           0  2      3\n"},
+			{line: line, says: "1 record written"},
+			{line: "consume state", out: "1\n2\n3\n"},
+		}...)
+	})
 }
 
 // Apache Kafka expires the offsets of a group that nobody joins.
 func TestCopyJoinsItsGroupWithoutNewRecords(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("dead", 1)
-	b.CreateTopic("jobs", 1)
-	must(t, b.Addr(), "", "copy dead jobs -g replay")
-	wantPrinted(t, b.Addr(), "group list", `replay +Empty`)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("dead", 1)
+		b.CreateTopic("jobs", 1)
+		must(t, b.Addr(), "", "copy dead jobs -g replay")
+		wantPrinted(t, b.Addr(), "group list", `replay +Empty`)
+	})
 }
 
 func TestCopyKeepsRecordsAsLongAsTheSource(t *testing.T) {
-	t.Parallel()
-	source := brokertest.Start(t, brokertest.With("log.retention.hours", "168"))
-	target := brokertest.Start(t, brokertest.With("log.retention.hours", "24"))
-	source.CreateTopic("t", 1)
-	source.CreateTopic("wide", 2)
-	// Whole segments expire, so a topic has records that are older than its retention.
-	must(t, source.Addr(), `{"value":"0","time":"2020-01-01T00:00:00Z"} {"value":"1"}`, "produce t -i json --allow expired")
-	runRecordSteps(t, source, []recordStep{
-		{line: "copy t t" + targetOptions(target), says: "created t with 1 partition, retention.ms=604800000\n2 records"},
-		{line: "copy t part --to 1", says: "created part", err: "has records that are older"}, // no later record would keep their segment
-		{line: "copy t part -n 1", err: "has records that are older"},
-		{line: "copy t wide", err: "has records that are older"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		source := startBroker(t, "log.retention.hours=168")
+		target := startBroker(t, "log.retention.hours=24")
+		source.CreateTopic("t", 1)
+		source.CreateTopic("wide", 2)
+		// Whole segments expire, so a topic has records that are older than its retention.
+		must(t, source.Addr(), `{"value":"0","time":"2020-01-01T00:00:00Z"} {"value":"1"}`, "produce t -i json --allow expired")
+		runRecordSteps(t, source, []recordStep{
+			{line: "copy t t" + targetOptions(target), says: "created t with 1 partition, retention.ms=604800000\n2 records"},
+			{line: "copy t part --to 1", says: "created part", err: "has records that are older"}, // no later record would keep their segment
+			{line: "copy t part -n 1", err: "has records that are older"},
+			{line: "copy t wide", err: "has records that are older"},
+		}...)
+	})
 }
 
 func TestCopyCompressesIfTheFirstBatchIsPlain(t *testing.T) {
@@ -275,139 +281,146 @@ func TestCopyThatFollowsStopsWhenPartitionsAreAdded(t *testing.T) {
 	t.Parallel()
 	for _, grown := range []string{"t", "u"} {
 		t.Run(grown, func(t *testing.T) {
-			t.Parallel()
-			b := brokertest.Start(t)
-			b.CreateTopic("u", 1)
-			must(t, b.Addr(), "", "produce t a")
-			ended := make(chan error)
-			go func() {
-				_, _, err := run(t, b.Addr(), "", "copy t u -f")
-				ended <- err
-			}()
-			must(t, b.Addr(), "", "consume u -f -n 1")
-			must(t, b.Addr(), "", "topic alter -p 2 "+grown)
-			if err := <-ended; !strings.Contains(fmt.Sprint(err), grown+" has got more partitions") {
-				t.Error(err)
-			}
+			simulate(t, func(t *testing.T) {
+				b := startBroker(t)
+				b.CreateTopic("u", 1)
+				must(t, b.Addr(), "", "produce t a")
+				ended := make(chan error)
+				go func() {
+					_, _, err := run(t, b.Addr(), "", "copy t u -f")
+					ended <- err
+				}()
+				must(t, b.Addr(), "", "consume u -f -n 1")
+				must(t, b.Addr(), "", "topic alter -p 2 "+grown)
+				if err := <-ended; !strings.Contains(fmt.Sprint(err), grown+" has got more partitions") {
+					t.Error(err)
+				}
+			})
 		})
 	}
 }
 
 func TestCopyThatFollowsCommitsWhenItIsEnded(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("dead", 1)
-	b.CreateTopic("jobs", 1)
-	must(t, b.Addr(), "", "produce dead a b c")
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
-	var says bytes.Buffer
-	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(&cli.Session{Out: &says, Err: &says})...)
-	root.SetArgs(strings.Fields("copy dead jobs -g replay -f --rate 0.001 -b " + b.Addr()))
-	ended := make(chan error)
-	go func() { ended <- root.ExecuteContext(ctx) }()
-	must(t, b.Addr(), "", "consume jobs -f -n 1")
-	interrupt()
-	if err := <-ended; err != nil || says.String() != "1 record written to jobs\n" {
-		t.Errorf("%q, %v", &says, err)
-	}
-	runRecordSteps(t, b, []recordStep{{line: "copy dead jobs -g replay", says: "2 records"}, {line: "consume jobs", out: "a\nb\nc\n"}}...)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("dead", 1)
+		b.CreateTopic("jobs", 1)
+		must(t, b.Addr(), "", "produce dead a b c")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		var says bytes.Buffer
+		root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
+		root.AddCommand(short.Commands(&cli.Session{Out: &says, Err: &says, Dial: dialer(t)})...)
+		root.SetArgs(strings.Fields("copy dead jobs -g replay -f --rate 0.001 -b " + b.Addr()))
+		ended := make(chan error)
+		go func() { ended <- root.ExecuteContext(ctx) }()
+		must(t, b.Addr(), "", "consume jobs -f -n 1")
+		interrupt()
+		if err := <-ended; err != nil || says.String() != "1 record written to jobs\n" {
+			t.Errorf("%q, %v", &says, err)
+		}
+		runRecordSteps(t, b, []recordStep{{line: "copy dead jobs -g replay", says: "2 records"}, {line: "consume jobs", out: "a\nb\nc\n"}}...)
+	})
 }
 
 func TestCopyFailsIfAnotherMemberHasItsPartitions(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("dead", 1)
-	b.CreateTopic("jobs", 1)
-	must(t, b.Addr(), "", "produce dead a")
-	other := recordClient(t, b, kgo.ConsumerGroup("replay"), kgo.ConsumeTopics("dead"), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond))
-	other.PollFetches(t.Context())
-	runRecordSteps(t, b, recordStep{line: "copy dead jobs -g replay -X partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor", err: "another member of replay has dead-0"})
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("dead", 1)
+		b.CreateTopic("jobs", 1)
+		must(t, b.Addr(), "", "produce dead a")
+		other := recordClient(t, b, kgo.ConsumerGroup("replay"), kgo.ConsumeTopics("dead"), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond))
+		other.PollFetches(t.Context())
+		runRecordSteps(t, b, recordStep{line: "copy dead jobs -g replay -X partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor", err: "another member of replay has dead-0"})
+	})
 }
 
 func TestCopyLeavesNoWaitingRecordBehind(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("retry", 1)
-	b.CreateTopic("out", 1)
-	must(t, b.Addr(), "", "produce retry a b")
-	must(t, b.Addr(), "", "topic alter retry -c delivery.delay.ms=1h")
-	must(t, b.Addr(), "", "produce retry c d e")
-	const waiting = "retry: 3 records not due yet"
-	runRecordSteps(t, b, []recordStep{
-		{line: "copy retry out", err: waiting},
-		{line: "copy retry out -g replay", err: waiting},
-		{line: "copy retry out --to 2", says: "2 records"},
-		{line: "copy retry out --waiting=false", says: "2 records"},
-		{line: "copy retry out --waiting=false -g replay", says: "2 records"},
-		{line: "copy retry out -g replay --from end", err: waiting},
-		{line: "copy retry out --waiting -g replay", err: "does not work in the consumer group"},
-		{line: "copy retry out --waiting --from 2", says: "3 records"},
-		{line: "consume out", out: "a\nb\na\nb\na\nb\nc\nd\ne\n"},
-		{line: "copy out retry", err: "add --new-timestamps"},
-	}...)
-	wantPrinted(t, b.Addr(), "group lag replay", `retry +0 +2 +5 `)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("retry", 1)
+		b.CreateTopic("out", 1)
+		must(t, b.Addr(), "", "produce retry a b")
+		must(t, b.Addr(), "", "topic alter retry -c delivery.delay.ms=1h")
+		must(t, b.Addr(), "", "produce retry c d e")
+		const waiting = "retry: 3 records not due yet"
+		runRecordSteps(t, b, []recordStep{
+			{line: "copy retry out", err: waiting},
+			{line: "copy retry out -g replay", err: waiting},
+			{line: "copy retry out --to 2", says: "2 records"},
+			{line: "copy retry out --waiting=false", says: "2 records"},
+			{line: "copy retry out --waiting=false -g replay", says: "2 records"},
+			{line: "copy retry out -g replay --from end", err: waiting},
+			{line: "copy retry out --waiting -g replay", err: "does not work in the consumer group"},
+			{line: "copy retry out --waiting --from 2", says: "3 records"},
+			{line: "consume out", out: "a\nb\na\nb\na\nb\nc\nd\ne\n"},
+			{line: "copy out retry", err: "add --new-timestamps"},
+		}...)
+		wantPrinted(t, b.Addr(), "group lag replay", `retry +0 +2 +5 `)
+	})
 }
 
 func TestCopyLeavesNoRecordBehindAnOpenTransaction(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("t", 1)
-	b.CreateTopic("u", 1)
-	must(t, b.Addr(), "", "produce t before")
-	client := recordClient(t, b, kgo.TransactionalID("pay"), kgo.DefaultProduceTopic("t"))
-	if err := client.BeginTransaction(); err != nil {
-		t.Fatal(err)
-	}
-	if err := client.ProduceSync(t.Context(), kgo.StringRecord("void")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	must(t, b.Addr(), "", "produce t after")
-	runRecordSteps(t, b, []recordStep{
-		{line: "copy t u --timeout 2s", err: "holds back the records of t-0 from offset 1 on"},
-		{line: "copy t u --allow open-transactions", says: "1 record"},
-	}...)
-	if err := client.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
-		t.Fatal(err)
-	}
-	runRecordSteps(t, b, []recordStep{
-		{line: "copy t u -g replay -X isolation.level=read_uncommitted", says: "2 records"},
-		{line: "consume u", out: "before\nbefore\nafter\n"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("t", 1)
+		b.CreateTopic("u", 1)
+		must(t, b.Addr(), "", "produce t before")
+		client := recordClient(t, b, kgo.TransactionalID("pay"), kgo.DefaultProduceTopic("t"))
+		if err := client.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		if err := client.ProduceSync(t.Context(), kgo.StringRecord("void")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		must(t, b.Addr(), "", "produce t after")
+		runRecordSteps(t, b, []recordStep{
+			{line: "copy t u --timeout 2s", err: "holds back the records of t-0 from offset 1 on"},
+			{line: "copy t u --allow open-transactions", says: "1 record"},
+		}...)
+		if err := client.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+			t.Fatal(err)
+		}
+		runRecordSteps(t, b, []recordStep{
+			{line: "copy t u -g replay -X isolation.level=read_uncommitted", says: "2 records"},
+			{line: "consume u", out: "before\nbefore\nafter\n"},
+		}...)
+	})
 }
 
 func TestCopyRejectsADeadLetterWithoutContent(t *testing.T) {
-	t.Parallel()
-	runRecordSteps(t, brokertest.Start(t), []recordStep{
-		{line: "produce dlq -i json", in: `{"value":null,"headers":{"__dlq.errors.offset":"7"}}`},
-		{line: "copy dlq jobs", says: "0 records", err: "lacks the content"},
-		{line: "copy dlq jobs --allow missing-values", says: "1 record"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		runRecordSteps(t, startBroker(t), []recordStep{
+			{line: "produce dlq -i json", in: `{"value":null,"headers":{"__dlq.errors.offset":"7"}}`},
+			{line: "copy dlq jobs", says: "0 records", err: "lacks the content"},
+			{line: "copy dlq jobs --allow missing-values", says: "1 record"},
+		}...)
+	})
 }
 
 func TestCopyGivesRecordsTheTargetsSchemaIDs(t *testing.T) {
-	t.Parallel()
-	source, target := brokertest.Start(t), brokertest.Start(t)
-	registerSchema(t, source, "payments-value", avroRecord("Payment", "cents", "account"))
-	registerSchema(t, source, "keyed-key", avroRecord("Key", "id"))
-	registerSchema(t, target, "refunds-value", avroRecord("Refund", "account", "cents"))
-	long := string(binary.BigEndian.AppendUint64(nil, 0x02808801)) // it fits schema 2
-	withRegistry(t, source, long+"|"+payment, "produce payments -k | -e")
-	withRegistry(t, source, `{"id":7}|a`+"\n"+`{"id":8}|b`, "produce keyed -k | --key-subject keyed-key")
-	to := targetOptions(target)
-	runRecordSteps(t, source, []recordStep{
-		{line: "copy payments payments" + to, says: "0 records", err: "key: the data fits schema 2, but may be binary"},
-		{line: "copy payments payments --schemas value" + to, says: "registered version 1 of payments-value with the id 2"},
-		{line: `copy keyed keyed --key {"id":8}` + to, says: "1 record"},
-		{line: "copy payments dead"}, // one registry needs no option
-		{line: "consume dead -k", out: must(t, source.Addr(), "", "consume payments -k")},
-	}...)
-	runRecordSteps(t, target, []recordStep{
-		{line: "consume payments -d", out: payment + "\n"},
-		{line: "consume payments --format {{.Key}}", out: long + "\n"},
-		{line: "consume keyed -d -k", out: `{"id":8}` + "\tb\n"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		source, target := startBroker(t), startBroker(t)
+		registerSchema(t, source, "payments-value", avroRecord("Payment", "cents", "account"))
+		registerSchema(t, source, "keyed-key", avroRecord("Key", "id"))
+		registerSchema(t, target, "refunds-value", avroRecord("Refund", "account", "cents"))
+		long := string(binary.BigEndian.AppendUint64(nil, 0x02808801)) // it fits schema 2
+		withRegistry(t, source, long+"|"+payment, "produce payments -k | -e")
+		withRegistry(t, source, `{"id":7}|a`+"\n"+`{"id":8}|b`, "produce keyed -k | --key-subject keyed-key")
+		to := targetOptions(target)
+		runRecordSteps(t, source, []recordStep{
+			{line: "copy payments payments" + to, says: "0 records", err: "key: the data fits schema 2, but may be binary"},
+			{line: "copy payments payments --schemas value" + to, says: "registered version 1 of payments-value with the id 2"},
+			{line: `copy keyed keyed --key {"id":8}` + to, says: "1 record"},
+			{line: "copy payments dead"}, // one registry needs no option
+			{line: "consume dead -k", out: must(t, source.Addr(), "", "consume payments -k")},
+		}...)
+		runRecordSteps(t, target, []recordStep{
+			{line: "consume payments -d", out: payment + "\n"},
+			{line: "consume payments --format {{.Key}}", out: long + "\n"},
+			{line: "consume keyed -d -k", out: `{"id":8}` + "\tb\n"},
+		}...)
+	})
 }
 
 func TestCopyRejectsATargetWhoseSettingsAreHidden(t *testing.T) {

@@ -27,19 +27,20 @@ func wantDoctor(t *testing.T, want, servers string, properties ...string) {
 }
 
 func TestDoctorOnALaptop(t *testing.T) {
-	t.Parallel()
-	addr := brokertest.Start(t).Addr()
-	for _, line := range []string{"produce orders a b c", "consume orders -g tour -n 1"} {
-		if _, _, err := run(t, addr, "", line); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		addr := startBroker(t).Addr()
+		for _, line := range []string{"produce orders a b c", "consume orders -g tour -n 1"} {
+			if _, _, err := run(t, addr, "", line); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	wantDoctor(t, "^No problems found", addr)
-	var report diagnosis.Report
-	out, _, err := run(t, addr, "", "doctor -o json --timeout=2m")
-	if err != nil || json.Unmarshal([]byte(out), &report) != nil || report.Problems == nil || len(report.Problems) > 0 {
-		t.Errorf("%v: %s", err, out)
-	}
+		wantDoctor(t, "^No problems found", addr)
+		var report diagnosis.Report
+		out, _, err := run(t, addr, "", "doctor -o json --timeout=2m")
+		if err != nil || json.Unmarshal([]byte(out), &report) != nil || report.Problems == nil || len(report.Problems) > 0 {
+			t.Errorf("%v: %s", err, out)
+		}
+	})
 }
 
 func TestDoctorNamesWrongProtocolsAndPasswords(t *testing.T) {

@@ -8,18 +8,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/brokertest"
 )
 
 // The fault ends after more retries than fit into the timeout. A producer that ignores the
 // timeout would get its record written.
 func TestProduceKeepsToTheTimeout(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.Inject(brokertest.Fault{API: "Produce", Error: "KAFKA_STORAGE_ERROR", Times: 12})
-	if _, errOut, err := run(t, b.Addr(), "", "produce orders x --timeout 3s"); err == nil {
-		t.Errorf("no error, and %q", errOut)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.Inject(faults.Rule{API: "Produce", Error: "KAFKA_STORAGE_ERROR", Times: 12})
+		if _, errOut, err := run(t, b.Addr(), "", "produce orders x --timeout 3s"); err == nil {
+			t.Errorf("no error, and %q", errOut)
+		}
+	})
 }
 
 func TestForgottenSecuritySettingsAreNamed(t *testing.T) {
@@ -34,7 +36,7 @@ func TestForgottenSecuritySettingsAreNamed(t *testing.T) {
 func TestProducerOfANewTopicAsksOnlyWhatItMay(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t, brokertest.WithACLs(), brokertest.With("allow.everyone.if.no.acl.found", "true"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	client, err := newClient(t, kgo.SeedBrokers(b.Addr()))
 	if err != nil {
 		t.Fatal(err)
 	}

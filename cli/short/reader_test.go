@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/short"
@@ -39,7 +40,7 @@ func followWarned(t *testing.T, addr, line string, warnings io.Writer) *bufio.Sc
 	lines, out := io.Pipe()
 	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(short.Commands(&cli.Session{
-		In: strings.NewReader(""), Out: out, Err: warnings,
+		In: strings.NewReader(""), Out: out, Err: warnings, Dial: dialer(t),
 		Properties: func(string) (map[string]string, error) { return map[string]string{}, nil },
 	})...)
 	root.SetArgs(append(strings.Fields(line), "-b", addr))
@@ -66,27 +67,28 @@ func TestTopicMadeAnew(t *testing.T) {
 	t.Parallel()
 	for name, line := range map[string]string{"alone": "consume orders -f", "member": "consume orders -f -g clerks"} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := brokertest.Start(t)
-			must(t, b.Addr(), "", "topic create orders -p 2")
-			must(t, b.Addr(), "", "produce orders old")
-			lines := follow(t, b.Addr(), line)
-			if !lines.Scan() || lines.Text() != "old" {
-				t.Fatalf("%q, %v", lines.Text(), lines.Err())
-			}
-			must(t, b.Addr(), "", "topic delete orders")
-			must(t, b.Addr(), "", "topic create orders -p 3")
-			must(t, b.Addr(), "0\n1\n2\n3\n4\n5\n", "produce orders")
-			got := map[string]bool{}
-			for len(got) < 6 && lines.Scan() {
-				if got[lines.Text()] {
-					t.Errorf("%s twice", lines.Text())
+			simulate(t, func(t *testing.T) {
+				b := startBroker(t)
+				must(t, b.Addr(), "", "topic create orders -p 2")
+				must(t, b.Addr(), "", "produce orders old")
+				lines := follow(t, b.Addr(), line)
+				if !lines.Scan() || lines.Text() != "old" {
+					t.Fatalf("%q, %v", lines.Text(), lines.Err())
 				}
-				got[lines.Text()] = true
-			}
-			if len(got) < 6 {
-				t.Errorf("%v, %v", got, lines.Err())
-			}
+				must(t, b.Addr(), "", "topic delete orders")
+				must(t, b.Addr(), "", "topic create orders -p 3")
+				must(t, b.Addr(), "0\n1\n2\n3\n4\n5\n", "produce orders")
+				got := map[string]bool{}
+				for len(got) < 6 && lines.Scan() {
+					if got[lines.Text()] {
+						t.Errorf("%s twice", lines.Text())
+					}
+					got[lines.Text()] = true
+				}
+				if len(got) < 6 {
+					t.Errorf("%v, %v", got, lines.Err())
+				}
+			})
 		})
 	}
 }
@@ -94,80 +96,84 @@ func TestTopicMadeAnew(t *testing.T) {
 // TestGroupRemembersWhereNothingCame: a member finds nothing new and ends. What is written then
 // is there for the next one.
 func TestGroupRemembersWhereNothingCame(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	must(t, b.Addr(), "", "topic create orders -p 2")
-	must(t, b.Addr(), "", "produce orders before")
-	if out := must(t, b.Addr(), "", "consume orders -g clerks --from end"); out != "" {
-		t.Errorf("from the end came %q", out)
-	}
-	must(t, b.Addr(), "", "produce orders after")
-	if out := must(t, b.Addr(), "", "consume orders -g clerks --from end"); out != "after\n" {
-		t.Errorf("then came %q", out)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		must(t, b.Addr(), "", "topic create orders -p 2")
+		must(t, b.Addr(), "", "produce orders before")
+		if out := must(t, b.Addr(), "", "consume orders -g clerks --from end"); out != "" {
+			t.Errorf("from the end came %q", out)
+		}
+		must(t, b.Addr(), "", "produce orders after")
+		if out := must(t, b.Addr(), "", "consume orders -g clerks --from end"); out != "after\n" {
+			t.Errorf("then came %q", out)
+		}
+	})
 }
 
 // TestSlowBroker: a reader waits for a broker that takes its time, and does not take silence for
 // the end. If nothing comes at all it says what may be missing.
 func TestSlowBroker(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	must(t, b.Addr(), "", "produce orders one")
-	b.Inject(brokertest.Fault{API: "Fetch", Delay: 4 * time.Second, Times: 1})
-	if out := must(t, b.Addr(), "", "consume orders"); out != "one\n" {
-		t.Errorf("from a slow broker came %q", out)
-	}
-	b.Inject(brokertest.Fault{API: "Fetch", Delay: time.Minute})
-	out, _, err := run(t, b.Addr(), "", "consume orders --timeout 4s")
-	if err == nil || !strings.Contains(err.Error(), "nothing came from orders-0 within 4s") {
-		t.Errorf("from a broker that hangs came %q and %v", out, err)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		must(t, b.Addr(), "", "produce orders one")
+		b.Inject(faults.Rule{API: "Fetch", Delay: 4 * time.Second, Times: 1})
+		if out := must(t, b.Addr(), "", "consume orders"); out != "one\n" {
+			t.Errorf("from a slow broker came %q", out)
+		}
+		b.Inject(faults.Rule{API: "Fetch", Delay: time.Minute})
+		out, _, err := run(t, b.Addr(), "", "consume orders --timeout 4s")
+		if err == nil || !strings.Contains(err.Error(), "nothing came from orders-0 within 4s") {
+			t.Errorf("from a broker that hangs came %q and %v", out, err)
+		}
+	})
 }
 
 // TestBrokersOfAFile: the file says where the brokers are, and the command line wins.
 func TestBrokersOfAFile(t *testing.T) {
-	t.Parallel()
-	b, other := brokertest.Start(t), brokertest.Start(t)
-	file := filepath.Join(t.TempDir(), "client.properties")
-	if err := os.WriteFile(file, []byte("here"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range []struct{ line, at string }{
-		{"topic create orders --config " + file, b.Addr()},
-		{"topic create orders --config " + file + " -b " + other.Addr(), other.Addr()},
-	} {
-		root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-		root.AddCommand(short.Commands(&cli.Session{
-			In: strings.NewReader(""), Out: io.Discard, Err: io.Discard,
-			Properties: func(string) (map[string]string, error) { return map[string]string{"bootstrap.servers": b.Addr()}, nil },
-		})...)
-		root.SetArgs(strings.Fields(step.line))
-		if err := root.ExecuteContext(t.Context()); err != nil {
-			t.Fatalf("%s: %v", step.line, err)
+	simulate(t, func(t *testing.T) {
+		b, other := startBroker(t), startBroker(t)
+		file := filepath.Join(t.TempDir(), "client.properties")
+		if err := os.WriteFile(file, []byte("here"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		if out := must(t, step.at, "", "topic list"); !strings.Contains(out, "orders") {
-			t.Errorf("%s made no topic at %s", step.line, step.at)
+		for _, step := range []struct{ line, at string }{
+			{"topic create orders --config " + file, b.Addr()},
+			{"topic create orders --config " + file + " -b " + other.Addr(), other.Addr()},
+		} {
+			root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
+			root.AddCommand(short.Commands(&cli.Session{
+				In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Dial: dialer(t),
+				Properties: func(string) (map[string]string, error) { return map[string]string{"bootstrap.servers": b.Addr()}, nil },
+			})...)
+			root.SetArgs(strings.Fields(step.line))
+			if err := root.ExecuteContext(t.Context()); err != nil {
+				t.Fatalf("%s: %v", step.line, err)
+			}
+			if out := must(t, step.at, "", "topic list"); !strings.Contains(out, "orders") {
+				t.Errorf("%s made no topic at %s", step.line, step.at)
+			}
 		}
-	}
+	})
 }
 
 // TestLinesThatAreTooLong: a topic takes little at a time. It refuses the lines that are too
 // long, and none of their neighbours.
 func TestLinesThatAreTooLong(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	must(t, b.Addr(), "", "topic create orders -c max.message.bytes=20000")
-	var in strings.Builder
-	for i := range 3000 {
-		if i == 1500 {
-			in.WriteString(strings.Repeat("x", 30_000) + "\n")
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		must(t, b.Addr(), "", "topic create orders -c max.message.bytes=20000")
+		var in strings.Builder
+		for i := range 3000 {
+			if i == 1500 {
+				in.WriteString(strings.Repeat("x", 30_000) + "\n")
+			}
+			in.WriteString("a short line\n")
 		}
-		in.WriteString("a short line\n")
-	}
-	_, errOut, err := run(t, b.Addr(), in.String(), "produce orders")
-	if err == nil || errOut != "3000 records written to orders\n" {
-		t.Errorf("%v, %q", err, errOut)
-	}
+		_, errOut, err := run(t, b.Addr(), in.String(), "produce orders")
+		if err == nil || errOut != "3000 records written to orders\n" {
+			t.Errorf("%v, %q", err, errOut)
+		}
+	})
 }
 
 // TestPartitionWithoutLeader: a broker is down, and with it the only replica of a partition.

@@ -18,7 +18,7 @@ import (
 // recordStep is a command line with its input, its exact output, and parts of its standard error and of its error.
 type recordStep struct{ line, in, out, says, err string }
 
-func runRecordSteps(t *testing.T, b *brokertest.Broker, steps ...recordStep) {
+func runRecordSteps(t *testing.T, b broker, steps ...recordStep) {
 	t.Helper()
 	for _, step := range steps {
 		out, says, err := run(t, b.Addr(), step.in, step.line+" -X schema.registry.url="+b.SchemaRegistryURL())
@@ -28,9 +28,9 @@ func runRecordSteps(t *testing.T, b *brokertest.Broker, steps ...recordStep) {
 	}
 }
 
-func recordClient(t *testing.T, b *brokertest.Broker, opts ...kgo.Opt) *kgo.Client {
+func recordClient(t *testing.T, b broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	client, err := newClient(t, append(opts, kgo.SeedBrokers(b.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,20 +40,21 @@ func recordClient(t *testing.T, b *brokertest.Broker, opts ...kgo.Opt) *kgo.Clie
 
 // The command reuses the buffer of a written line, so the input is larger than what the client keeps unacknowledged.
 func TestLinesOfAllSizesKeepTheirContent(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	var lines strings.Builder
-	for i := range 30_000 {
-		size := []int{0, 7, 300, 1}[i%4]
-		if i%1000 == 2 {
-			size = 70_000 // more than one read
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		var lines strings.Builder
+		for i := range 30_000 {
+			size := []int{0, 7, 300, 1}[i%4]
+			if i%1000 == 2 {
+				size = 70_000 // more than one read
+			}
+			fmt.Fprintf(&lines, "%d\t%s\n", i, strings.Repeat(string(rune('a'+i%26)), size))
 		}
-		fmt.Fprintf(&lines, "%d\t%s\n", i, strings.Repeat(string(rune('a'+i%26)), size))
-	}
-	must(t, b.Addr(), lines.String(), `produce t -k \t`)
-	if must(t, b.Addr(), "", "consume t -k") != lines.String() {
-		t.Error("the records differ from the lines")
-	}
+		must(t, b.Addr(), lines.String(), `produce t -k \t`)
+		if must(t, b.Addr(), "", "consume t -k") != lines.String() {
+			t.Error("the records differ from the lines")
+		}
+	})
 }
 
 // TestRoundTripKeepsRecords writes and reads with another client, so that faults of the two commands cannot cancel out.
@@ -107,92 +108,97 @@ func TestRoundTripKeepsRecords(t *testing.T) {
 }
 
 func TestConsumeSelectsPartitionsAndRanges(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("t", 3)
-	var in string
-	for day := 1; day <= 8; day++ {
-		in += fmt.Sprintf(`{"partition":%d,"time":"2020-01-0%dT00:00:00Z","value":%[2]d}`, day%2, day)
-	}
-	runRecordSteps(t, b, []recordStep{
-		{line: "produce t -i json --keep-partitions", in: in, says: "8 records"},
-		{line: "consume t -p 1,2", out: "1\n3\n5\n7\n"},
-		{line: "consume t -p 0 --from 1 --to 3", out: "4\n6\n"},
-		{line: "consume t -p 0 --from -3 --to -2", out: "4\n"},
-		{line: "consume t -p 0 --from 3 --to 99", out: "8\n"},
-		{line: "consume t --from 2020-01-03T00:00:00Z --to 2020-01-04T00:00:00Z", out: "3\n"},
-		{line: "consume t --from 2020-01-08T00:00:00Z --to 1h", out: "8\n"},
-		{line: "consume t --to 0"},
-		{line: "consume t -p 3", err: "t has no partition 3"},
-		{line: "consume t --from 1h --to 2h", err: "--from 1h is after --to 2h"},
-		{line: "consume t --to 1 -f", err: "either -f or --to"},
-		{line: "consume t -p 0 -g clerks", err: "do not work in the consumer group clerks"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("t", 3)
+		var in string
+		for day := 1; day <= 8; day++ {
+			in += fmt.Sprintf(`{"partition":%d,"time":"2020-01-0%dT00:00:00Z","value":%[2]d}`, day%2, day)
+		}
+		runRecordSteps(t, b, []recordStep{
+			{line: "produce t -i json --keep-partitions", in: in, says: "8 records"},
+			{line: "consume t -p 1,2", out: "1\n3\n5\n7\n"},
+			{line: "consume t -p 0 --from 1 --to 3", out: "4\n6\n"},
+			{line: "consume t -p 0 --from -3 --to -2", out: "4\n"},
+			{line: "consume t -p 0 --from 3 --to 99", out: "8\n"},
+			{line: "consume t --from 2020-01-03T00:00:00Z --to 2020-01-04T00:00:00Z", out: "3\n"},
+			{line: "consume t --from 2020-01-08T00:00:00Z --to 1h", out: "8\n"},
+			{line: "consume t --to 0"},
+			{line: "consume t -p 3", err: "t has no partition 3"},
+			{line: "consume t --from 1h --to 2h", err: "--from 1h is after --to 2h"},
+			{line: "consume t --to 1 -f", err: "either -f or --to"},
+			{line: "consume t -p 0 -g clerks", err: "do not work in the consumer group clerks"},
+		}...)
+	})
 }
 
 func TestProduceReadsSavedFiles(t *testing.T) {
-	t.Parallel()
-	const array = "[\r\n  {\"key\": \"k\",\r\n   \"value\": \"Köln\"}\r\n]\r\n\r\n"
-	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(array)
-	runRecordSteps(t, brokertest.Start(t), []recordStep{
-		{line: "produce t -i json", in: "\ufeff" + array},
-		{line: "produce t -i json", in: utf16},
-		{line: "produce t -k :", in: "\ufeffk:Köln\r\n\r\n"},
-		{line: "produce t -i json", in: "\n", says: "0 records written"},
-		{line: "produce t -i json --dry-run", in: array, says: "1 record would be written"},
-		{line: "consume t -k", out: strings.Repeat("k\tKöln\n", 3)},
-	}...)
+	simulate(t, func(t *testing.T) {
+		const array = "[\r\n  {\"key\": \"k\",\r\n   \"value\": \"Köln\"}\r\n]\r\n\r\n"
+		utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(array)
+		runRecordSteps(t, startBroker(t), []recordStep{
+			{line: "produce t -i json", in: "\ufeff" + array},
+			{line: "produce t -i json", in: utf16},
+			{line: "produce t -k :", in: "\ufeffk:Köln\r\n\r\n"},
+			{line: "produce t -i json", in: "\n", says: "0 records written"},
+			{line: "produce t -i json --dry-run", in: array, says: "1 record would be written"},
+			{line: "consume t -k", out: strings.Repeat("k\tKöln\n", 3)},
+		}...)
+	})
 }
 
 func TestProduceStopsAtBadInput(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("t", 1, "max.message.bytes=1000")
-	const good = `{"partition":0,"offset":5,"value":"a"}` + "\n"
-	for bad, want := range map[string]string{
-		`{"valu":1}`:                "line 2: valu: unknown field",
-		`{"value":1}`:               "line 2: partition: the field is missing",
-		`{"partition":1,"value":1}`: "line 2: partition: t has no partition 1",
-		`{"partition":0,"value":1,"time":1700000000000000}`:           "line 2: time: the year",
-		`{"partition":0,"value":{},"valueSchema":"1"}`:                "line 2: value: the decoded value was edited",
-		`{"partition":0,"value":"` + strings.Repeat("x", 2000) + `"}`: "line 2: ",
-		`{"value":"` + strings.Repeat("x", 9<<20):                     "max.request.size raises the limit",
-	} {
-		runRecordSteps(t, b, recordStep{line: "produce t -i json --keep-partitions", in: good + bad + "\n" + good, says: "1 record written", err: want})
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("t", 1, "max.message.bytes=1000")
+		const good = `{"partition":0,"offset":5,"value":"a"}` + "\n"
+		for bad, want := range map[string]string{
+			`{"valu":1}`:                "line 2: valu: unknown field",
+			`{"value":1}`:               "line 2: partition: the field is missing",
+			`{"partition":1,"value":1}`: "line 2: partition: t has no partition 1",
+			`{"partition":0,"value":1,"time":1700000000000000}`:           "line 2: time: the year",
+			`{"partition":0,"value":{},"valueSchema":"1"}`:                "line 2: value: the decoded value was edited",
+			`{"partition":0,"value":"` + strings.Repeat("x", 2000) + `"}`: "line 2: ",
+			`{"value":"` + strings.Repeat("x", 9<<20):                     "max.request.size raises the limit",
+		} {
+			runRecordSteps(t, b, recordStep{line: "produce t -i json --keep-partitions", in: good + bad + "\n" + good, says: "1 record written", err: want})
+		}
+	})
 }
 
 func TestLikelyMistakesAreNamed(t *testing.T) {
-	t.Parallel()
-	const oneTombstone = `{"value":null} {"value":null,"valueBase64":"/w=="} {"value":""}`
-	large := `{"value":"` + strings.Repeat("x", 2<<20) + `"}`
-	runRecordSteps(t, brokertest.Start(t), []recordStep{
-		{line: "produce t -i json --dry-run", in: oneTombstone, says: "3 records would be written to t, including 1 with a null value"},
-		{line: "produce t -i json", in: oneTombstone, says: "3 records written to t, including 1 with a null value"},
-		{line: "consume t --from 1700000000000", says: "--from 1700000000000 is an offset; if you mean a time, write 2023-11-14T22:13:20Z"},
-		{line: "consume t --from end --to 1700000000001", says: "write 2023-11-14T22:13:20.001Z"},
-		{line: "produce t -i json " + schemaFiles + "person.json", err: "to read the file, write < " + schemaFiles},
-		{line: "produce t -i json", in: large, err: "-X max.request.size"},
-		{line: "produce t -i json -z gzip -X max.request.size=3000000", in: large, says: "1 record written to t\n"},
-	}...)
+	simulate(t, func(t *testing.T) {
+		const oneTombstone = `{"value":null} {"value":null,"valueBase64":"/w=="} {"value":""}`
+		large := `{"value":"` + strings.Repeat("x", 2<<20) + `"}`
+		runRecordSteps(t, startBroker(t), []recordStep{
+			{line: "produce t -i json --dry-run", in: oneTombstone, says: "3 records would be written to t, including 1 with a null value"},
+			{line: "produce t -i json", in: oneTombstone, says: "3 records written to t, including 1 with a null value"},
+			{line: "consume t --from 1700000000000", says: "--from 1700000000000 is an offset; if you mean a time, write 2023-11-14T22:13:20Z"},
+			{line: "consume t --from end --to 1700000000001", says: "write 2023-11-14T22:13:20.001Z"},
+			{line: "produce t -i json " + schemaFiles + "person.json", err: "to read the file, write < " + schemaFiles},
+			{line: "produce t -i json", in: large, err: "-X max.request.size"},
+			{line: "produce t -i json -z gzip -X max.request.size=3000000", in: large, says: "1 record written to t\n"},
+		}...)
+	})
 }
 
 func TestAbortedRecordsAreNotReplayedSilently(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	b.CreateTopic("source", 1)
-	client := recordClient(t, b, kgo.TransactionalID("pay"), kgo.DefaultProduceTopic("source"))
-	for _, err := range []error{client.BeginTransaction(), client.ProduceSync(t.Context(), kgo.StringRecord("void")).FirstErr(), client.EndTransaction(t.Context(), kgo.TryAbort)} {
-		if err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("source", 1)
+		client := recordClient(t, b, kgo.TransactionalID("pay"), kgo.DefaultProduceTopic("source"))
+		for _, err := range []error{client.BeginTransaction(), client.ProduceSync(t.Context(), kgo.StringRecord("void")).FirstErr(), client.EndTransaction(t.Context(), kgo.TryAbort)} {
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	uncommitted := must(t, b.Addr(), "", "consume source -o json -X isolation.level=read_uncommitted")
-	runRecordSteps(t, b, []recordStep{
-		{line: "consume source -o json"},
-		{line: "produce t -i json", in: uncommitted, says: "0 records written", err: "line 1: transaction: the record may have been aborted"},
-		{line: "produce t -i json", in: `{"value":"no","transaction":"aborted"} {"value":"yes"}`, says: "1 record of aborted transactions skipped"},
-		{line: "produce t -i json --include-aborted", in: uncommitted},
-		{line: "consume t", out: "yes\nvoid\n"},
-	}...)
+		uncommitted := must(t, b.Addr(), "", "consume source -o json -X isolation.level=read_uncommitted")
+		runRecordSteps(t, b, []recordStep{
+			{line: "consume source -o json"},
+			{line: "produce t -i json", in: uncommitted, says: "0 records written", err: "line 1: transaction: the record may have been aborted"},
+			{line: "produce t -i json", in: `{"value":"no","transaction":"aborted"} {"value":"yes"}`, says: "1 record of aborted transactions skipped"},
+			{line: "produce t -i json --include-aborted", in: uncommitted},
+			{line: "consume t", out: "yes\nvoid\n"},
+		}...)
+	})
 }

@@ -20,16 +20,16 @@ import (
 	"github.com/gregor-broker/gregor/cli/short"
 )
 
-func registryClient(t *testing.T, b *brokertest.Broker) *sr.Client {
+func registryClient(t *testing.T, b broker) *sr.Client {
 	t.Helper()
-	client, err := sr.NewClient(sr.URLs(b.SchemaRegistryURL()), sr.HTTPClient(http.DefaultClient))
+	client, err := sr.NewClient(sr.URLs(b.SchemaRegistryURL()), sr.HTTPClient(httpClient(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return client
 }
 
-func registerSchema(t *testing.T, b *brokertest.Broker, subject string, s sr.Schema) sr.SubjectSchema {
+func registerSchema(t *testing.T, b broker, subject string, s sr.Schema) sr.SubjectSchema {
 	t.Helper()
 	registered, err := registryClient(t, b).CreateSchema(t.Context(), subject, s)
 	if err != nil {
@@ -38,7 +38,7 @@ func registerSchema(t *testing.T, b *brokertest.Broker, subject string, s sr.Sch
 	return registered
 }
 
-func setLevel(t *testing.T, b *brokertest.Broker, level sr.CompatibilityLevel, subjects ...string) {
+func setLevel(t *testing.T, b broker, level sr.CompatibilityLevel, subjects ...string) {
 	t.Helper()
 	if err := registryClient(t, b).SetCompatibility(t.Context(), sr.SetCompatibility{Level: level}, subjects...)[0].Err; err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func avroRecord(name string, fields ...string) sr.Schema {
 
 // simplerRegistry is a proxy that behaves like Karapace, Redpanda and older versions of Confluent's registry: it names no subject
 // in the response for an id, and lacks the paths that match a pattern.
-func simplerRegistry(t *testing.T, b *brokertest.Broker, lacks string) string {
+func simplerRegistry(t *testing.T, b broker, lacks string) string {
 	target, _ := url.Parse(b.SchemaRegistryURL())
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ModifyResponse = func(resp *http.Response) error {

@@ -15,7 +15,7 @@ func TestTopicAlterChangesTheReplicationFactor(t *testing.T) {
 	t.Parallel()
 	// The test's disk may be fuller than the default high mark.
 	brokers := brokertest.StartCluster(t, 3, brokertest.With("log.dir.high.percent", "100"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Addr()))
+	client, err := newClient(t, kgo.SeedBrokers(brokers[0].Addr()))
 	if err != nil {
 		t.Fatal(err)
 	}

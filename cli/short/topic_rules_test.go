@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/broker/faults"
 	"github.com/gregor-broker/gregor/brokertest"
 )
 
@@ -52,18 +53,19 @@ func TestTopicProtect(t *testing.T) {
 }
 
 func TestTopicProtectSendsAllRulesAtOnce(t *testing.T) {
-	t.Parallel()
-	b := brokertest.Start(t)
-	const topics = " a b c d e f g h"
-	changes := b.Inject(brokertest.Fault{API: "IncrementalAlterConfigs", Delay: 1})
-	for _, command := range []string{"topic create", "topic protect"} {
-		if _, _, err := run(t, b.Addr(), "", command+topics); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		const topics = " a b c d e f g h"
+		changes := b.Inject(faults.Rule{API: "IncrementalAlterConfigs", Delay: 1})
+		for _, command := range []string{"topic create", "topic protect"} {
+			if _, _, err := run(t, b.Addr(), "", command+topics); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if got := changes.Hits(); got != 3 {
-		t.Errorf("%d requests, want a dry run, the topics' settings and the rules", got)
-	}
+		if got := changes.Hits(); got != 3 {
+			t.Errorf("%d requests, want a dry run, the topics' settings and the rules", got)
+		}
+	})
 }
 
 func TestResetKeepsTheSettingOfAPlugIn(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 // outputOf returns what a command prints, and its error. The name of a file in --config stands for its bootstrap.servers.
 func outputOf(t *testing.T, line string, more ...string) string {
 	var out strings.Builder
-	session := &cli.Session{Out: &out, Err: &out, Properties: func(path string) (map[string]string, error) {
+	session := &cli.Session{Out: &out, Err: &out, Dial: dialer(t), Properties: func(path string) (map[string]string, error) {
 		return map[string]string{"bootstrap.servers": path}, nil
 	}}
 	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}

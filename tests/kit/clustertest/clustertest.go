@@ -63,6 +63,8 @@ type Options struct {
 	// RealClock is for a test in which a goroutine waits for a mutex that is held during a write to a hung disk. The simulated clock
 	// would stop there.
 	RealClock bool
+	// Date is the simulated time at which Run begins. The zero value stands for the beginning of the year 2000.
+	Date time.Time
 }
 
 // Cluster is a set of nodes that ends with the test.
@@ -98,6 +100,7 @@ func newDisk(files *vfs.Mem) *disk { return &disk{files, vfs.NewFaulty(files, ni
 func Run(t *testing.T, o Options, test func(t *testing.T, c *Cluster)) {
 	t.Parallel()
 	run := func(t *testing.T) {
+		<-time.After(time.Until(o.Date))
 		// The nodes' timers keep a bubble busy, so a wait without an end would otherwise last until the timeout of go test.
 		limit := time.AfterFunc(20*time.Minute, func() { panic(t.Name() + " still runs after 20 minutes on its clock") })
 		t.Cleanup(func() { limit.Stop() })

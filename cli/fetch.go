@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/outcome"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 )
 
@@ -27,6 +30,11 @@ type Fetch struct {
 
 // Fetch asks one broker, which may be a follower.
 func (a *Admin) Fetch(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.FetchResponseTopicPartition, error) {
+	responses, _, err := a.fetch(ctx, f)
+	return responses, err
+}
+
+func (a *Admin) fetch(ctx context.Context, f Fetch) (_ map[TopicPartition]*kmsg.FetchResponseTopicPartition, isThrottled bool, _ error) {
 	req, names := kmsg.NewPtrFetchRequest(), map[[16]byte]string{}
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(f.Wait.Milliseconds()), 1, 50<<20
 	if f.Committed {
@@ -42,7 +50,7 @@ func (a *Admin) Fetch(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.Fe
 	}
 	resp, err := req.RequestWith(ctx, a.Broker(f.Broker))
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	out := map[TopicPartition]*kmsg.FetchResponseTopicPartition{}
 	for _, t := range resp.Topics {
@@ -50,31 +58,70 @@ func (a *Admin) Fetch(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.Fe
 			out[TopicPartition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Partition: p.Partition}] = &p
 		}
 	}
-	return out, Refusal(resp.ErrorCode, nil)
+	return out, resp.ThrottleMillis > 0, Refusal(resp.ErrorCode, nil)
 }
 
-// FetchOrFail is Fetch from a leader, for callers that take a response without records to mean that there are none. A leader also
-// sends no records while it loads them from tiered storage, and such a partition gets the error REQUEST_TIMED_OUT here.
-func (a *Admin) FetchOrFail(ctx context.Context, f Fetch) (map[TopicPartition]*kmsg.FetchResponseTopicPartition, error) {
-	responses, err := a.Fetch(ctx, f)
-	var empty []TopicPartition
-	for tp, response := range responses {
-		if response.ErrorCode == 0 && len(response.RecordBatches) == 0 && f.Offsets[tp] < response.HighWatermark {
-			empty = append(empty, tp)
-		}
-	}
-	if err != nil || len(empty) == 0 {
-		return responses, err
-	}
-	localStarts, err := a.OffsetAnswers(ctx, empty, requests.EarliestLocal)
+// Fetched is a leader's response for one partition.
+type Fetched struct {
+	*kmsg.FetchResponseTopicPartition
+	// ifEmpty says what the response proves if it has neither batches nor an error.
+	ifEmpty records.EmptyFetch
+}
+
+// isWithheld reports whether the leader may have records that the response lacks.
+func (f *Fetched) isWithheld() bool {
+	return f.ErrorCode == 0 && len(f.RecordBatches) == 0 && f.ifEmpty.Offset < f.ifEmpty.VisibleEnd && f.ifEmpty.Next() == f.ifEmpty.Offset
+}
+
+// FetchFromLeader is Fetch for callers that have to know what a response without records means.
+func (a *Admin) FetchFromLeader(ctx context.Context, f Fetch) (map[TopicPartition]*Fetched, error) {
+	responses, isLimited, err := a.fetch(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	for _, start := range localStarts {
-		// A broker that is too old for this question has no tiered storage.
-		if tp := (TopicPartition{Topic: start.Topic, Partition: start.Partition}); start.ErrorCode == 0 && f.Offsets[tp] < start.Offset {
-			responses[tp].ErrorCode = kerr.RequestTimedOut.Code
+	for _, response := range responses { // only the first batch of a response may exceed the request's limits
+		isLimited = isLimited || len(response.RecordBatches) > 0
+	}
+	all := make(map[TopicPartition]*Fetched, len(responses))
+	var gaps []TopicPartition
+	for tp, response := range responses {
+		ifEmpty := records.EmptyFetch{Offset: f.Offsets[tp], VisibleEnd: response.HighWatermark, Limited: isLimited}
+		if f.Committed {
+			ifEmpty.VisibleEnd = response.LastStableOffset
+		}
+		all[tp] = &Fetched{response, ifEmpty}
+		if response.ErrorCode == 0 && ifEmpty.Next() > ifEmpty.Offset {
+			gaps, all[tp].ifEmpty.LocalStart = append(gaps, tp), math.MaxInt64 // until the leader tells
 		}
 	}
-	return responses, nil
+	localStarts, err := a.OffsetAnswers(ctx, gaps, requests.EarliestLocal)
+	for _, start := range localStarts {
+		// A broker that is too old for this question has no tiered storage, and its offset is -1.
+		if one := all[TopicPartition{Topic: start.Topic, Partition: start.Partition}]; one != nil && !kerr.IsRetriable(kerr.ErrorForCode(start.ErrorCode)) {
+			one.ifEmpty.LocalStart = start.Offset
+		}
+	}
+	return all, err
+}
+
+// bucketWait is how long FetchOne waits for records that are in tiered storage.
+const bucketWait = 10 * time.Second
+
+// FetchOne reads uncommitted batches of one partition from its leader. A response without batches and error means that there are none.
+func (a *Admin) FetchOne(ctx context.Context, topic kadm.TopicDetail, partition int32, offset int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+	tp := TopicPartition{Topic: topic.Topic, Partition: partition}
+	f := Fetch{
+		Broker: topic.Partitions[partition].Leader, Topics: kadm.TopicDetails{topic.Topic: topic},
+		Offsets: map[TopicPartition]int64{tp: offset}, PartitionBytes: bytes,
+	}
+	for _, f.Wait = range []time.Duration{0, bucketWait} {
+		responses, err := a.FetchFromLeader(ctx, f)
+		if err != nil || responses[tp] == nil {
+			return nil, cmp.Or(err, outcome.ErrNoResponse)
+		}
+		if !responses[tp].isWithheld() {
+			return responses[tp].FetchResponseTopicPartition, nil
+		}
+	}
+	return nil, kerr.RequestTimedOut
 }

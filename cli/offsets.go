@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/protocol"
@@ -47,6 +48,22 @@ func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, t
 		}
 	}
 	return out, nil
+}
+
+// Spans omits the same partitions as OffsetsAt.
+func (a *Admin) Spans(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]records.Span, error) {
+	starts, err := a.OffsetsAt(ctx, partitions, Earliest)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := a.OffsetsAt(ctx, partitions, Latest)
+	spans := make(map[TopicPartition]records.Span, len(ends))
+	for tp, end := range ends {
+		if start, known := starts[tp]; known {
+			spans[tp] = records.SpanOf(start, end, a.Waiting(tp))
+		}
+	}
+	return spans, err
 }
 
 // Waiting is the number of offsets that wait for their delay before the end that OffsetsAt has last found in a partition.

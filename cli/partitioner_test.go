@@ -27,7 +27,7 @@ func TestPartitionersAgreeWithLibrdkafka(t *testing.T) {
 		var got []int32
 		for _, key := range keys {
 			partition, hashed := p.Of(key, 7)
-			if chosen := p.ForTopic("t").Partition(&kgo.Record{Key: key}, 7); hashed && chosen != int(partition) || chosen < 0 || chosen >= 7 {
+			if chosen := (namedPartitioner{p}).ForTopic("t").Partition(&kgo.Record{Key: key}, 7); hashed && chosen != int(partition) || chosen < 0 || chosen >= 7 {
 				t.Errorf("%s: the client writes %q to partition %d", name, key, chosen)
 			}
 			if !hashed {

@@ -29,6 +29,10 @@ type Producer struct {
 	// retention is 0 if it is unknown, or if the topic deletes no record for its timestamp.
 	retention time.Duration
 	timeout   time.Duration
+	// settings are empty if they are unknown.
+	settings TopicSettings
+	// mayNotRead says that the broker would deny a fetch.
+	mayNotRead bool
 	// unfinished counts the records whose callback has not returned, and finished signals that the count has reached 0. The client's
 	// Flush does not wait for a record that the client rejects at once, for example because of its topic's name.
 	unfinished atomic.Int64
@@ -85,7 +89,10 @@ func (p *Producer) readSettings(ctx context.Context) {
 	if err != nil || len(resp.Topics) != 1 {
 		return
 	}
-	if t := resp.Topics[0]; t.ErrorCode == 0 && t.AuthorizedOperations&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
+	denies := func(operation kmsg.ACLOperation) bool {
+		return resp.Topics[0].ErrorCode == 0 && resp.Topics[0].AuthorizedOperations&(1<<operation) == 0
+	}
+	if p.mayNotRead = denies(kmsg.ACLOperationRead); denies(kmsg.ACLOperationDescribeConfigs) {
 		return // asking would leave a denial in the audit log
 	}
 	topics, _ := kadm.NewClient(p.alone).DescribeTopicConfigs(ctx, p.topic)
@@ -98,13 +105,26 @@ func (p *Producer) readSettings(ctx context.Context) {
 	if limit, err := settings.Number("max.message.bytes", -1); err == nil && limit >= 0 {
 		p.batch.Store(int32(min(int64(p.largestBatch), limit)))
 	}
-	p.retention = TopicSettings(settings).TimestampRetention()
+	p.settings = TopicSettings(settings)
+	p.retention = p.settings.TimestampRetention()
 }
 
 // Retention is the age of a timestamp from which the topic may delete its record. It is 0 if there is no such age, or if it is unknown.
 func (p *Producer) Retention(ctx context.Context) time.Duration {
 	p.sized.Do(func() { p.readSettings(ctx) })
 	return p.retention
+}
+
+// Settings returns the topic's settings, or none if they are unknown.
+func (p *Producer) Settings(ctx context.Context) TopicSettings {
+	p.sized.Do(func() { p.readSettings(ctx) })
+	return p.settings
+}
+
+// MayRead is false if the user is known to lack the permission to read the topic.
+func (p *Producer) MayRead(ctx context.Context) bool {
+	p.sized.Do(func() { p.readSettings(ctx) })
+	return !p.mayNotRead
 }
 
 // Partitions counts the topic's partitions. It creates the topic where the first record would, and waits for it until ctx ends.

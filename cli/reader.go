@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -32,6 +33,8 @@ type Reader struct {
 	reset          kgo.Offset
 	// committed says that only committed records are read.
 	committed bool
+	// hasEnd is set by ReadsToAnEnd.
+	hasEnd bool
 	// only are the partitions that are read, nil for whole topics.
 	only []int32
 	// deleted are the topics that Poll waits for.
@@ -45,6 +48,10 @@ type Reader struct {
 	recreated map[string]bool
 	// next are the offsets from which partitions go on, where that is known.
 	next map[TopicPartition]int64
+	// progressed is when a position last moved.
+	progressed time.Time
+	// rebalancing says that a member has given up partitions, and does not know its new ones yet.
+	rebalancing bool
 }
 
 // NewReader makes a reader from the properties of Kafka's consumer, with a client that dial
@@ -84,17 +91,6 @@ func (r *Reader) Close() {
 // Joining ends when the group has said which partitions are this member's.
 func (r *Reader) Joining() context.Context { return r.joining }
 
-var _ kgo.HookBrokerRead = (*Reader)(nil)
-
-// OnBrokerRead implements kgo.HookBrokerRead.
-func (r *Reader) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	if err == nil && key == int16(kmsg.Fetch) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.heard[meta.NodeID] = time.Now()
-	}
-}
-
 func (r *Reader) gained(_ context.Context, _ *kgo.Client, parts map[string][]int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,6 +99,7 @@ func (r *Reader) gained(_ context.Context, _ *kgo.Client, parts map[string][]int
 			r.assigned[TopicPartition{Topic: topic, Partition: id}] = true
 		}
 	}
+	r.rebalancing, r.progressed = false, time.Now()
 	r.joined()
 }
 
@@ -124,8 +121,17 @@ func (r *Reader) lost(_ context.Context, _ *kgo.Client, parts map[string][]int32
 	for topic, ids := range parts {
 		for _, id := range ids {
 			delete(r.assigned, TopicPartition{Topic: topic, Partition: id})
+			delete(r.next, TopicPartition{Topic: topic, Partition: id})
+			r.rebalancing = true
 		}
 	}
+}
+
+// IsRebalancing reports whether a member may get back partitions that Assigned lacks.
+func (r *Reader) IsRebalancing() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rebalancing
 }
 
 // Assigned are the partitions that a member has.
@@ -249,6 +255,8 @@ func (r *Reader) poll(ctx context.Context, most int) ([]*kgo.Record, error) {
 	for _, e := range fetches.Errors() {
 		switch {
 		case passes(e.Err):
+		case errors.Is(e.Err, kerr.UnknownTopicID) && r.hasEnd:
+			failed = &ReadError{Topic: e.Topic, Err: errors.New("the topic was deleted while it was read")}
 		case errors.Is(e.Err, kerr.UnknownTopicID):
 			gone[e.Topic] = true
 		case failed == nil:
@@ -257,6 +265,9 @@ func (r *Reader) poll(ctx context.Context, most int) ([]*kgo.Record, error) {
 	}
 	for topic := range gone {
 		r.readRecreated(topic)
+	}
+	if r.hasEnd {
+		failed = cmp.Or(r.dropMisplaced(ctx, fetches), failed)
 	}
 	return fetches.Records(), failed
 }

@@ -18,6 +18,9 @@ func (s TopicSettings) RetentionMs() int64 {
 	return ms
 }
 
+// IsCompacted is false if cleanup.policy is unknown.
+func (s TopicSettings) IsCompacted() bool { return strings.Contains(s["cleanup.policy"], "compact") }
+
 // TimestampRetention is the age of a producer's timestamp from which the topic may delete its record, or 0.
 func (s TopicSettings) TimestampRetention() time.Duration {
 	if s["message.timestamp.type"] == "LogAppendTime" {

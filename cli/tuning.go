@@ -55,7 +55,7 @@ func (p Properties) ProducerOptions() ([]kgo.Opt, error) {
 	case p.usesRoundRobin():
 		opts = append(opts, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	case p["partitioner"] != "": // the client's default also avoids slow brokers
-		opts = append(opts, kgo.RecordPartitioner(partitioner))
+		opts = append(opts, kgo.RecordPartitioner(namedPartitioner{partitioner}))
 	}
 	return append(opts,
 		kgo.AllowAutoTopicCreation(),

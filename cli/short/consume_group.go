@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/backoff"
 )
@@ -72,7 +73,7 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 	return cli.Refused(err)
 }
 
-// asMember reads as one of a group. It ends, unless it follows, when nothing comes.
+// asMember reads as one of a group. It ends, unless it follows, when it has caught up.
 func (c *consumer) asMember(ctx context.Context, props cli.Properties, topics []string) error {
 	if err := c.prepareMember(props); err != nil {
 		return err
@@ -103,11 +104,8 @@ func (c *reading) prepareMember(props cli.Properties) error {
 }
 
 // inGroup commits what the sink has flushed, also after an error. ends may be nil.
-func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []string, ends map[cli.TopicPartition]int64) error {
-	opts := []kgo.Opt{kgo.ConsumeTopics(topics...)}
-	if ends != nil {
-		opts = append(opts, kgo.KeepControlRecords())
-	}
+func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []string, ends records.Ends) error {
+	opts := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.KeepControlRecords()}
 	if c.holdsPartitions {
 		opts = append(opts, kgo.BlockRebalanceOnPoll())
 	}
@@ -118,9 +116,6 @@ func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []st
 	defer r.Close()
 	c.joining = r.Joining()
 	if err = c.read(ctx, r, ends); err == nil && c.most != 0 {
-		for _, tp := range r.Assigned() {
-			delete(ends, tp)
-		}
 		if others := slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare); len(others) > 0 {
 			err = fmt.Errorf("another member of %s has %s, whose records may not be copied yet", props["group.id"], cli.Names(others))
 		}

@@ -50,7 +50,7 @@ func (c *reading) prepareSearch(cmd *cobra.Command, latest bool, group string, d
 		return err
 	}
 	c.search = &keySearch{typed: c.key, matcher: newKeyMatcher(decode)}
-	c.search.matcher.add(0, key)
+	c.search.matcher.Add(0, key)
 	if latest {
 		c.search.latest = map[cli.TopicPartition]*kgo.Record{}
 	}

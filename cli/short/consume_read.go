@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/delayed"
 )
@@ -86,9 +87,11 @@ func (c *reading) dial(ctx context.Context, props cli.Properties) func(...kgo.Op
 	}
 }
 
-func (c *reading) between(ctx context.Context, props cli.Properties, starts, ends map[cli.TopicPartition]int64) error {
-	// If retention overtakes the reader, it goes on with the records that are left.
-	props["auto.offset.reset"] = cmp.Or(props["auto.offset.reset"], "earliest")
+func (c *reading) between(ctx context.Context, props cli.Properties, starts map[cli.TopicPartition]int64, ends records.Ends) error {
+	// If retention overtakes the reader, it goes on with the records that are left. A jump to the log's end would feign the end of the read.
+	if reset := props["auto.offset.reset"]; reset == "" || !c.follow && reset != "none" {
+		props["auto.offset.reset"] = "earliest"
+	}
 	if c.withWaiting {
 		props["client.id"] = delayed.ReadingWaiting(props["client.id"])
 	}
@@ -139,49 +142,71 @@ func partitions(ctx context.Context, admin *cli.Admin, topics []string) (all []c
 	return all, nil
 }
 
-// silence is how long nothing may come before a reader that does not follow ends.
+// silence is how long nothing may come before a reader that does not follow asks whether it is at the end.
 const silence = 3 * time.Second
 
-// read delivers records until there are enough, or until all partitions are at their ends.
-func (c *reading) read(ctx context.Context, r *cli.Reader, ends map[cli.TopicPartition]int64) error {
-	last := time.Now() // when records came last, or the member its partitions
+// read delivers records until there are enough, or until all partitions are at their ends. Without ends, a member that does not follow
+// reads until it has caught up.
+func (c *reading) read(ctx context.Context, r *cli.Reader, ends records.Ends) error {
+	if !c.follow {
+		r.ReadsToAnEnd()
+	}
+	delivered := time.Now() // a slow reader of the output is no slow broker
 	for c.most != 0 && (ends == nil || len(ends) > 0 || c.isJoining()) {
 		joining := c.isJoining()
 		waiting, cancel := c.pollContext(ctx, joining)
-		records, err := r.Poll(waiting, c.pollSize())
+		polled, err := r.Poll(waiting, c.pollSize())
 		over := done(waiting)
 		cancel()
 		if err != nil {
-			return errors.Join(c.deliver(ctx, r, records, ends), unread(err))
+			return errors.Join(c.deliver(ctx, r, polled, ends), unread(err))
 		}
 		switch {
-		case len(records) > 0 || joining && c.joining.Err() != nil:
-			last = time.Now()
+		case len(polled) > 0 || joining && c.joining.Err() != nil:
 		case ctx.Err() != nil:
 			return c.interrupted()
 		case joining && over:
 			return fmt.Errorf("the group gave this member no partitions within %v (--timeout)", c.timeout)
 		case over:
-			asking, cancel := context.WithTimeout(ctx, c.timeout)
-			silent := r.Undrained(asking, last, c.expected(r, ends))
-			cancel()
-			if len(silent) == 0 {
-				return nil // they have nothing more
-			}
-			if time.Since(last) >= c.timeout {
-				return fmt.Errorf("nothing came from %s within %v (--timeout): there may be more", cli.Names(silent), c.timeout)
+			if isAtEnd, err := c.explainSilence(ctx, r, ends, delivered); isAtEnd || err != nil {
+				return err
 			}
 		}
-		if err := c.deliver(ctx, r, records, ends); errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		if err := c.deliver(ctx, r, polled, ends); errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return c.interrupted()
 		} else if err != nil {
 			return err
 		}
-		if len(records) > 0 {
-			last = time.Now() // a slow reader of the output is no slow broker
+		if len(polled) > 0 {
+			delivered = time.Now()
 		}
 	}
 	return nil
+}
+
+// explainSilence asks the leaders whether the reader is at its ends, and fails if it has not got ahead within --timeout.
+func (c *reading) explainSilence(ctx context.Context, r *cli.Reader, ends records.Ends, delivered time.Time) (isAtEnd bool, _ error) {
+	lastProgress := func() time.Time { return slices.MaxFunc([]time.Time{delivered, r.Progressed()}, time.Time.Compare) }
+	since := lastProgress()
+	if time.Since(since) < silence { // the client is passing aborted records
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	if ends == nil {
+		ends = r.CurrentEnds(ctx)
+	}
+	cause := r.Confirm(ctx, since, c.expected(r, ends), ends)
+	open := c.expected(r, ends)
+	switch isSettled := !r.IsRebalancing() && lastProgress().Equal(since); {
+	case len(open) == 0 && (isSettled || c.joining == nil):
+		return true, nil
+	case time.Since(lastProgress()) < c.timeout:
+		return false, nil
+	case len(open) == 0:
+		return false, fmt.Errorf("the group is rebalancing, and gave this member no partitions within %v (--timeout)", c.timeout)
+	}
+	return false, errors.Join(fmt.Errorf("nothing came from %s within %v (--timeout): there may be more", cli.Names(open), c.timeout), cli.Refused(cause))
 }
 
 func (c *reading) isJoining() bool { return c.joining != nil && c.joining.Err() == nil }
@@ -195,31 +220,31 @@ func (c *reading) interrupted() error {
 }
 
 // deliver passes records to the sink, and then lets those count as read that the sink is done with.
-func (c *reading) deliver(ctx context.Context, r *cli.Reader, records []*kgo.Record, ends map[cli.TopicPartition]int64) error {
-	passed, err := c.pass(ctx, records, ends)
+func (c *reading) deliver(ctx context.Context, r *cli.Reader, polled []*kgo.Record, ends records.Ends) error {
+	passed, err := c.pass(ctx, polled, ends)
 	flushed, unflushed := c.sink.flush(ctx, passed)
 	r.MarkRead(flushed...)
 	return cmp.Or(unflushed, err)
 }
 
 // expected are the partitions of which there may be more.
-func (c *reading) expected(r *cli.Reader, ends map[cli.TopicPartition]int64) []cli.TopicPartition {
+func (c *reading) expected(r *cli.Reader, ends records.Ends) []cli.TopicPartition {
 	if c.joining == nil {
 		return slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare)
 	}
 	return slices.DeleteFunc(r.Assigned(), func(tp cli.TopicPartition) bool {
 		_, isOpen := ends[tp]
-		return ends != nil && !isOpen
+		return !isOpen
 	})
 }
 
 // pass returns the records before the ends that it has dealt with, and takes partitions out of ends that are there.
-func (c *reading) pass(ctx context.Context, records []*kgo.Record, ends map[cli.TopicPartition]int64) ([]*kgo.Record, error) {
+func (c *reading) pass(ctx context.Context, polled []*kgo.Record, ends records.Ends) ([]*kgo.Record, error) {
 	var tp cli.TopicPartition
 	var end int64
 	var bounded bool
-	passed := records[:0]
-	for _, r := range records {
+	passed := polled[:0]
+	for _, r := range polled {
 		if r.Partition != tp.Partition || r.Topic != tp.Topic { // a partition's records come in a row
 			tp = cli.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 			if end, bounded = ends[tp]; ends != nil && !bounded {
@@ -234,8 +259,7 @@ func (c *reading) pass(ctx context.Context, records []*kgo.Record, ends map[cli.
 				break
 			}
 		}
-		if bounded && r.Offset+1 >= end {
-			delete(ends, tp)
+		if bounded && r.Offset+1 >= end && ends.Reach(tp, r.Offset+1) {
 			bounded = false
 			c.pause(tp) // much may follow --to
 		}

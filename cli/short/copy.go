@@ -20,7 +20,7 @@ import (
 )
 
 func newCopy(f *flags) *cobra.Command {
-	c := &copying{reading: reading{flags: f, holdsPartitions: true}, lost: map[int32][]lostRecord{}}
+	c := &copying{reading: reading{flags: f, holdsPartitions: true}, lost: map[int32][]lostRecord{}, passed: map[int32]int64{}}
 	c.sink = c
 	var headers []string
 	cmd := &cobra.Command{
@@ -28,7 +28,7 @@ func newCopy(f *flags) *cobra.Command {
 		Short: "Copy records to another topic or cluster, with their schemas",
 		Example: `  gregor copy orders orders-v2
   gregor copy orders orders --cluster dev --target-cluster staging
-  gregor copy orders sample --from 2h --key ada
+  gregor copy orders sample --from 2h --key ada --append
   gregor copy orders.dead orders -g replay --new-timestamps --rate 100   # safe to repeat`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, topics []string) (err error) {
@@ -47,6 +47,7 @@ func newCopy(f *flags) *cobra.Command {
 	c.target.addTargetFlags(cmd)
 	c.schemas.addFlags(cmd)
 	c.placement.addFlags(cmd)
+	cmd.Flags().BoolVar(&c.appends, "append", false, "copy also if the target has records; not needed with -g")
 	cmd.Flags().Float64Var(&c.pace.rate, "rate", 0, "copy at most this many records a second")
 	cmd.Flags().BoolVar(&c.newTimestamps, "new-timestamps", false, "give each record the time of the copy")
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "add a header to all records, as key=value; may be repeated")
@@ -69,11 +70,14 @@ type copying struct {
 	dropped                     []string
 	compression                 string
 	allowed                     allowed
+	appends                     bool
 
 	// delivery is opened by the first record.
 	delivery delivery
 	// lost has the records of each source partition that the target has not taken. The delivery writes it until it is flushed.
 	lost map[int32][]lostRecord
+	// passed has the offset after the last record of each source partition that was sent or left out.
+	passed map[int32]int64
 	// lossesAreFinal says that the delivery was flushed after its failure.
 	lossesAreFinal bool
 	// isPlain says that the delivery does not compress only because no record was compressed yet.
@@ -134,11 +138,12 @@ func (c *copying) run(ctx context.Context) error {
 	}
 	c.delivery.topic, c.delivery.noteLoss = c.target.topic, c.noteLoss
 	stopProgress := c.progress.show(c.session.Err, "read")
-	err = c.readSource(ctx, starts, ends)
+	open := maps.Clone(ends)
+	err = c.readSource(ctx, starts, open)
 	if errors.Is(err, errNotDelivered) {
 		err = nil // the delivery has the cause
 	}
-	err = cmp.Or(c.delivery.flush(ctx), err)
+	err = cmp.Or(c.delivery.close(ctx), err)
 	stopProgress()
 	if err == nil && c.search != nil && !c.search.found && !c.follow {
 		err = errors.New(c.search.describeAbsence("give --key-format long, int or hex"))
@@ -147,8 +152,10 @@ func (c *copying) run(ctx context.Context) error {
 		fmt.Fprintf(c.session.Err, "0 records written to %s\n", c.target.topic)
 		return err
 	}
-	defer c.delivery.producer.Close()
-	if err = c.delivery.summarize(c.session.Err, err); err != nil && c.group != "" && c.lossesAreFinal {
+	if err = c.delivery.summarize(c.session.Err, err); err != nil {
+		c.tellPositions(ctx, starts, ends, open)
+	}
+	if err != nil && c.group != "" && c.lossesAreFinal {
 		return c.adviseSkip(err)
 	}
 	return err
@@ -269,6 +276,11 @@ func detach(r *recordjson.Record) {
 
 // flush lets a group commit each partition up to the first record that the target has not acknowledged.
 func (c *copying) flush(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
+	for i, r := range records {
+		if i+1 == len(records) || records[i+1].Partition != r.Partition {
+			c.passed[r.Partition] = r.Offset + 1
+		}
+	}
 	if c.group == "" && !c.follow {
 		return nil, nil // the next poll overlaps with the writes
 	}

@@ -3,6 +3,7 @@ package short
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -10,28 +11,26 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 )
 
-// placement chooses the partitions of a copy, so that a key goes where its other records are, and where its producers will write.
-// Libraries hash keys differently, so it finds the hash from the records of both topics.
+// placement chooses the partitions of a copy, by the options or else by the keys of both topics.
 type placement struct {
 	source, target *copyEnd
 	keep           bool
 	// name is that of the partitioner which the user has chosen, and chosen is that partitioner.
 	name   string
-	chosen cli.Partitioner
+	chosen *records.Partitioner
 
-	// inTarget and inSource are nil until a record has a key. found is nil until a key needs a hash.
-	inTarget, inSource *keySample
-	found              *namedPartitioner
-	// keepsKeys says that a key whose bytes stay the same belongs in the partition with the same number.
-	keepsKeys bool
+	// inferred is nil until a record has a key. told says that the user knows its partitioner.
+	inferred *records.CopyPlacement
+	told     bool
 }
 
 func (p *placement) addFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&p.keep, "keep-partitions", false, "write each record to the partition with the same number")
-	cmd.Flags().StringVar(&p.name, "partitioner", "", "hash the keys with this partitioner, and not as the topics' records show: "+cli.Partitioners)
+	cmd.Flags().StringVar(&p.name, "partitioner", "", "hash the keys with this partitioner, and not as the topics' records show: "+records.PartitionerNames)
 	cmd.MarkFlagsMutuallyExclusive("keep-partitions", "partitioner")
 }
 
@@ -64,7 +63,7 @@ func (p *placement) of(ctx context.Context, from *kgo.Record, key []byte) (int32
 		if found == nil {
 			return kept, err
 		}
-		partitioner = found.Partitioner
+		partitioner = found
 	}
 	if hashed, ok := partitioner.Of(key, p.target.partitions); ok {
 		return hashed, nil
@@ -73,8 +72,8 @@ func (p *placement) of(ctx context.Context, from *kgo.Record, key []byte) (int32
 }
 
 // find returns nil if the record keeps its partition.
-func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool) (*namedPartitioner, error) {
-	if p.inTarget == nil {
+func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool) (*records.Partitioner, error) {
+	if p.inferred == nil {
 		if err := p.sample(ctx); err != nil {
 			return nil, fmt.Errorf("%w\n%s", err, placementHint)
 		}
@@ -82,65 +81,50 @@ func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool)
 	if from.Partition >= p.source.partitions {
 		return nil, fmt.Errorf("%s %w", p.source.topic, errGrown)
 	}
-	// If no hash explains the source, no hash is better for a key with a new id.
-	if p.keepsKeys && (!keyChanges || len(p.inSource.partitioners) == 0) {
-		return nil, nil
+	found, err := p.inferred.Partitioner(from.Key, from.Partition, keyChanges)
+	if err != nil {
+		return nil, p.explain(err)
 	}
-	if len(p.inTarget.partitioners) == 0 {
-		return nil, fmt.Errorf("no known partitioner explains the partitions of the latest keys in %s, so it is unknown where this key belongs\n%s",
-			p.target.topic, placementHint)
+	if found != nil && !p.told && p.target.partitions > 1 {
+		p.told = true
+		p.target.flags.tellPartitioner(found)
 	}
-	// The sample has only the latest keys, and older ones may be from before the source got more partitions.
-	if p.inSource.compare(from); len(p.inSource.partitioners) == 0 {
-		return nil, fmt.Errorf("no single partitioner explains the partitions of the keys in %s, so a key may be in several, "+
-			"and could end with an older value in the copy\n%s", p.source.topic, placementHint)
-	}
-	if p.found == nil {
-		return p.choose(from, keyChanges)
-	}
-	return p.found, nil
-}
-
-// choose takes the target's partitioner, or among several the one that also explains the source. It returns nil as long as all of them
-// leave the record in its partition.
-func (p *placement) choose(from *kgo.Record, keyChanges bool) (*namedPartitioner, error) {
-	candidates := p.common()
-	if len(candidates) > 1 && !keyChanges && p.source.partitions == p.target.partitions {
-		p.inTarget.compare(from)
-		return nil, nil
-	}
-	if len(candidates) == 0 {
-		candidates = p.inTarget.partitioners
-	}
-	if p.target.partitions > 1 {
-		if len(candidates) > 1 {
-			return nil, fmt.Errorf("several partitioners fit the keys of both topics, so it is unknown where this key belongs in %s\n"+
-				"Add the --partitioner of the target's producers: murmur2_random for Java, consistent_random for librdkafka, fnv1a_random for Sarama",
-				p.target.topic)
-		}
-		fmt.Fprintf(p.target.flags.session.Err, "the keys are placed by the partitioner %s\n", candidates[0].name)
-	}
-	p.found = &candidates[0]
-	return p.found, nil
+	return found, nil
 }
 
 const placementHint = "Add --keep-partitions, or the --partitioner of the target's producers"
 
-func (p *placement) sample(ctx context.Context) (err error) {
-	if p.inSource, err = sampleKeys(ctx, p.source); err != nil {
-		return err
+func (p *placement) explain(err error) error {
+	switch {
+	case errors.Is(err, records.ErrSourceIsMixed):
+		return fmt.Errorf("%s: %w, so a key may be in several, and could end with an older value in the copy\n%s", p.source.topic, err, placementHint)
+	case errors.Is(err, records.ErrSeveralHashesFit):
+		return fmt.Errorf("%w, so it is unknown where this key belongs in %s\n"+
+			"Add the --partitioner of the target's producers: murmur2_random for Java, consistent_random for librdkafka, fnv1a_random for Sarama",
+			err, p.target.topic)
 	}
-	if p.inTarget, err = sampleKeys(ctx, p.target); err != nil {
-		return err
-	}
-	areBothUnknown := len(p.inSource.partitioners)+len(p.inTarget.partitioners) == 0
-	p.keepsKeys = p.source.partitions == p.target.partitions && (!p.inTarget.hasKeys || areBothUnknown)
-	return nil
+	return fmt.Errorf("%s: %w, so it is unknown where this key belongs\n%s", p.target.topic, err, placementHint)
 }
 
-// common returns the target's partitioners that also explain the source.
-func (p *placement) common() []namedPartitioner {
-	return slices.DeleteFunc(slices.Clone(p.inTarget.partitioners), func(ofTarget namedPartitioner) bool {
-		return !slices.ContainsFunc(p.inSource.partitioners, func(ofSource namedPartitioner) bool { return ofSource.name == ofTarget.name })
-	})
+func (p *placement) sample(ctx context.Context) error {
+	inSource, err := p.source.sampleKeys(ctx)
+	if err != nil {
+		return err
+	}
+	inTarget, err := p.target.sampleKeys(ctx)
+	if err == nil {
+		p.inferred = records.NewCopyPlacement(inSource, inTarget)
+	}
+	return err
+}
+
+func (e *copyEnd) sampleKeys(ctx context.Context) (*records.KeySample, error) {
+	if e.isNew || e.partitions == 1 {
+		return records.SampleOfNewTopic(e.partitions), nil
+	}
+	sample, err := e.flags.sampleKeys(ctx, e.props, e.topic)
+	if err != nil {
+		return nil, fmt.Errorf("the partitioner of %s is unknown, because its keys cannot be read: %w", e.topic, err)
+	}
+	return sample, nil
 }

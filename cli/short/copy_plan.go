@@ -27,21 +27,47 @@ func (c *copying) plan(ctx context.Context) (starts, ends map[cli.TopicPartition
 	if starts, ends, err = c.findRange(ctx, source); err != nil {
 		return nil, nil, cli.Refused(err)
 	}
-	if err := c.prepareTarget(ctx, source); err != nil {
+	target, err := c.target.connect(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("the target: %w", err)
+	}
+	defer target.Wire().Close()
+	if err := c.prepareTarget(ctx, source, target); err != nil {
 		return nil, nil, fmt.Errorf("the target: %w", err)
 	}
 	if err := c.checkFirstRecords(ctx, source, starts, ends); err != nil {
 		return nil, nil, err
 	}
-	return starts, ends, c.placement.checkKept(maps.Keys(starts))
+	if err := c.placement.checkKept(maps.Keys(starts)); err != nil {
+		return nil, nil, err
+	}
+	if err := c.checkRepetition(ctx, target); err != nil {
+		return nil, nil, fmt.Errorf("the target: %w", err)
+	}
+	return starts, ends, nil
 }
 
-func (c *copying) prepareTarget(ctx context.Context, source *cli.Admin) error {
-	admin, err := c.target.connect(ctx)
-	if err != nil {
-		return err
+// checkRepetition rejects a target that has records, unless a group remembers what was copied.
+func (c *copying) checkRepetition(ctx context.Context, target *cli.Admin) error {
+	if c.group != "" || c.appends || c.allowed.has(sameTopic) || c.target.isNew || c.most == 0 {
+		return nil
 	}
-	defer admin.Wire().Close()
+	spans, err := target.Spans(ctx, cli.PartitionsOf(c.target.detail))
+	if err := errors.Join(err, target.Incomplete()); err != nil {
+		return fmt.Errorf("it is unknown whether %s has records: %w\nTo copy all the same, add --append", c.target.topic, cli.Refused(err))
+	}
+	var count int64
+	for _, span := range spans {
+		count += span.Count()
+	}
+	if count == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s has up to %s already, which a second copy would repeat; add --append to copy all the same, or use -g GROUP for a copy "+
+		"that continues where its last run ended", c.target.topic, text.Count(count, "record"))
+}
+
+func (c *copying) prepareTarget(ctx context.Context, source, admin *cli.Admin) error {
 	if err := c.target.describe(ctx, admin); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func TestCopyKeepsRecords(t *testing.T) {
 			rt.Fatal(err)
 		}
 		line := fmt.Sprintf("copy %s %[1]s --registry %s%s", topic, source.SchemaRegistryURL(), targetOptions(target))
-		if slices.ContainsFunc(written, func(r *kgo.Record) bool { return len(r.Value) > 5 && r.Value[0] == 0 }) {
+		if slices.ContainsFunc(written, func(r *kgo.Record) bool { return len(r.Value) >= 5 && r.Value[0] == 0 }) {
 			line += " --schemas none" // such a value may come first
 		}
 		if _, says, err := run(t, source.Addr(), "", line); err != nil || !strings.Contains(says, fmt.Sprint("\n", len(written), " record")) {
@@ -86,12 +86,12 @@ func TestCopySelectsAndChangesRecords(t *testing.T) {
 		runRecordSteps(t, b, []recordStep{
 			{line: "copy t all", says: "created all with 1 partition, cleanup.policy=compact, delete.retention.ms=5000\n4 records written to all\n"},
 			{line: "copy t range --from 1 --to 3"},
-			{line: "copy t range --key a"},
-			{line: "copy t range --from -2 -n 1"},
+			{line: "copy t range --key a --append"},
+			{line: "copy t range --from -2 -n 1 --append"},
 			{line: "consume range", out: "1\n2\n0\n2\n2\n"},
 			{line: "copy t headers --from 3 --drop-header attempts -H replayed=yes"},
-			{line: "copy t range --from end", says: "0 records written to range"},
-			{line: "copy t range --key z", err: `found no record with the key "z"`},
+			{line: "copy t range --from end --append", says: "0 records written to range"},
+			{line: "copy t range --key z --append", err: `found no record with the key "z"`},
 			{line: "copy t range --from 1700000000000", err: "if you mean a time"},
 			{line: "copy t range -p 1", err: "t has no partition 1"},
 			{line: "copy t t", err: "it is the source itself"},
@@ -103,8 +103,8 @@ func TestCopySelectsAndChangesRecords(t *testing.T) {
 			{line: "copy t brief", err: "t-0 has records that are older than the 60m"},
 			{line: "copy t brief --key a", says: "0 records", err: "offset 0 of t-0: time: the record is of 2020"},
 			{line: "copy t brief --from 1", says: "3 records"},
-			{line: "copy t brief --new-timestamps", says: "4 records"},
-			{line: "copy t brief --allow expired", says: "4 records"},
+			{line: "copy t brief --new-timestamps --append", says: "4 records"},
+			{line: "copy t brief --allow expired --append", says: "4 records"},
 			{line: "copy t new --allow unordered", err: "choose from expired"},
 			{line: "copy t new -z rar", err: "Unknown compression"},
 			{line: "copy t new --rate 0", err: "--rate is a number"},
@@ -163,7 +163,7 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 			target, model := fmt.Sprint("target", i), fmt.Sprint("model", i)
 			fill(target, c.partitions, c.has)
 			fill(model, c.partitions, c.want)
-			must(t, b.Addr(), "", fmt.Sprintf("copy %s %s %s", c.source, target, c.flags))
+			must(t, b.Addr(), "", fmt.Sprintf("copy %s %s %s --append", c.source, target, c.flags))
 			if got, want := places(target), places(model); !slices.Equal(got, want) {
 				t.Errorf("%v: the keys are in %q, want %q", c, got, want)
 			}
@@ -174,7 +174,7 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 		for p := range 3 {
 			must(t, b.Addr(), strings.Repeat("v\n", 100), fmt.Sprint("produce crc -p ", p))
 		}
-		must(t, b.Addr(), "", "copy crc of-java --to -100")
+		must(t, b.Addr(), "", "copy crc of-java --to -100 --append")
 		if got := places("of-java"); !slices.Equal(got, want) {
 			t.Errorf("the keys are in %q, want %q", got, want)
 		}
@@ -184,9 +184,9 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 		runRecordSteps(t, b, []recordStep{
 			{line: "copy single two", err: "several partitioners fit"},
 			{line: "copy grown two", err: "could end with an older value"},
-			{line: "copy crc mixed --to -100", says: "0 records", err: "it is unknown where this key belongs"},
+			{line: "copy crc mixed --to -100 --append", says: "0 records", err: "it is unknown where this key belongs"},
 			{line: "copy crc two --keep-partitions", err: "two has no partition 2"},
-			{line: "copy crc mixed --to -100 --keep-partitions", says: "40 records"},
+			{line: "copy crc mixed --to -100 --keep-partitions --append", says: "40 records"},
 		}...)
 	})
 }
@@ -348,11 +348,11 @@ func TestCopyLeavesNoWaitingRecordBehind(t *testing.T) {
 			{line: "copy retry out", err: waiting},
 			{line: "copy retry out -g replay", err: waiting},
 			{line: "copy retry out --to 2", says: "2 records"},
-			{line: "copy retry out --waiting=false", says: "2 records"},
+			{line: "copy retry out --waiting=false --append", says: "2 records"},
 			{line: "copy retry out --waiting=false -g replay", says: "2 records"},
 			{line: "copy retry out -g replay --from end", err: waiting},
 			{line: "copy retry out --waiting -g replay", err: "does not work in the consumer group"},
-			{line: "copy retry out --waiting --from 2", says: "3 records"},
+			{line: "copy retry out --waiting --from 2 --append", says: "3 records"},
 			{line: "consume out", out: "a\nb\na\nb\na\nb\nc\nd\ne\n"},
 			{line: "copy out retry", err: "add --new-timestamps"},
 		}...)
@@ -433,6 +433,6 @@ func TestCopyRejectsATargetWhoseSettingsAreHidden(t *testing.T) {
 	runRecordSteps(t, b, []recordStep{
 		{line: "copy dead jobs" + login + "app", err: "the settings of jobs cannot be read"},
 		{line: "copy dead jobs --new-timestamps" + login + "app", says: "1 record"},
-		{line: "copy dead jobs --allow expired" + login + "app", says: "1 record"},
+		{line: "copy dead jobs --allow expired --append" + login + "app", says: "1 record"},
 	}...)
 }

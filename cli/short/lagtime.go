@@ -12,11 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/broker/lag"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/overlap"
@@ -122,7 +119,7 @@ func fetchAges(ctx context.Context, admin *cli.Admin, rows []lagRow) (ages, erro
 // lagSeconds is 0 if only the markers of transactions are unread, and nil for a record without a time.
 func lagSeconds(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, r lagRow) (*float64, error) {
 	for offset := r.firstUnread().Offset; offset < r.due(); {
-		fetched, err := fetchFrom(ctx, admin, topic, r.Partition, offset)
+		fetched, err := admin.FetchOne(ctx, topic, r.Partition, offset, 4<<10) // little more than one batch
 		if err != nil {
 			return nil, fmt.Errorf("%s-%d: %w", r.Topic, r.Partition, err)
 		}
@@ -140,25 +137,4 @@ func lagSeconds(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, r
 		offset = next
 	}
 	return new(0.0), nil
-}
-
-// bucketWait is how long a read waits for a record that is in tiered storage.
-const bucketWait = 10 * time.Second
-
-// fetchFrom asks for a few bytes, and so gets little more than one batch.
-func fetchFrom(ctx context.Context, admin *cli.Admin, topic kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	tp := cli.TopicPartition{Topic: topic.Topic, Partition: partition}
-	fetch := cli.Fetch{
-		Broker: topic.Partitions[partition].Leader, Topics: kadm.TopicDetails{topic.Topic: topic},
-		Offsets: map[cli.TopicPartition]int64{tp: offset}, PartitionBytes: 4 << 10,
-	}
-	responses, err := admin.FetchOrFail(ctx, fetch)
-	if responses[tp] != nil && responses[tp].ErrorCode == kerr.RequestTimedOut.Code {
-		fetch.Wait = bucketWait
-		responses, err = admin.FetchOrFail(ctx, fetch)
-	}
-	if responses[tp] == nil {
-		return nil, cmp.Or(err, outcome.ErrNoResponse)
-	}
-	return responses[tp], nil
 }

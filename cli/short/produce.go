@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/internal/schemas"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -46,7 +47,7 @@ func newProduce(f *flags) *cobra.Command {
 			}
 			props["compression.type"] = cmp.Or(compression, props["compression.type"])
 			props["partitioner"] = cmp.Or(partitioner, props["partitioner"])
-			if p.partitioner, err = props.Partitioner(); err != nil {
+			if err := p.placement.prepare(props); err != nil {
 				return err
 			}
 			if p.readsRecords() { // an import gains more from full batches than from a low latency
@@ -64,7 +65,7 @@ func newProduce(f *flags) *cobra.Command {
 	p.keys.addTo(cmd)
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "a header of all records, as key=value; may be repeated")
 	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1, "the partition; -1 lets the key decide")
-	cmd.Flags().StringVar(&partitioner, "partitioner", "", "how a key decides its partition: "+cli.Partitioners)
+	cmd.Flags().StringVar(&partitioner, "partitioner", "", "hash the keys with this partitioner, and not as the topic's records show: "+records.PartitionerNames)
 	cmd.Flags().StringVarP(&compression, "compression", "z", "", "gzip, snappy, lz4 or zstd")
 	cmd.Flags().StringVarP(&p.format, "input", "i", "lines", "lines for values, or json for whole records as consume -o json prints them")
 	cmd.Flags().BoolVar(&p.keepPartitions, "keep-partitions", false, "with --input json, write each record to the partition that it names")
@@ -86,14 +87,12 @@ type producer struct {
 	schemas                                *schemaFlags
 	keys                                   keyFlags
 	serializer                             *serializer
-	partitioner                            cli.Partitioner
+	placement                              keyPlacement
 	allowed                                allowed
 
 	order orderCheck
 	// tombstones is nil unless the command has to find the partitions of keys.
 	tombstones *tombstones
-	// partitions is how many the topic has, or 0 until that matters.
-	partitions int32
 	// aborted counts the skipped records. After an interrupt, the summary reads it while the input may still be read.
 	aborted atomic.Int64
 }
@@ -177,6 +176,10 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	if skipped := p.aborted.Load(); skipped > 0 {
 		fmt.Fprintf(p.session.Err, "%s of aborted transactions skipped; --include-aborted writes such records\n", text.Count(skipped, "record"))
 	}
+	if moved := p.placement.moved.Load(); moved > 0 {
+		fmt.Fprintf(p.session.Err, "warning: %s with a key went to another partition than the input names; --keep-partitions keeps the partitions\n",
+			text.Count(moved, "record"))
+	}
 	if to.producer == nil && !p.dryRun { // the search for keys has failed or had none, which a delivery would take for a dry run
 		fmt.Fprintf(p.session.Err, "0 records written to %s\n", p.topic)
 		return to.summarize(io.Discard, err)
@@ -187,6 +190,9 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 func (p *producer) openDelivery(ctx context.Context, props cli.Properties, to *delivery) error {
 	if p.dryRun {
 		return nil
+	}
+	if !props.NamesPartitioner() {
+		to.hash = p.placement.partitioner.Load
 	}
 	return to.open(ctx, p.flags, props, p.partition >= 0 || p.keepPartitions || p.keys.tombstone)
 }
@@ -220,7 +226,7 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 		case r.Transaction == recordjson.Aborted && !p.includeAborted:
 			p.aborted.Add(1)
 		default:
-			if err := p.send(ctx, to, &r, originOfLatest(in)); err != nil {
+			if err := p.send(ctx, to, &r, in); err != nil {
 				return atLine(in.Line(), err)
 			}
 		}
@@ -228,7 +234,8 @@ func (p *producer) sendAll(ctx context.Context, in input, to *delivery) error {
 	return ctx.Err()
 }
 
-func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, from origin) error {
+func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record, in input) error {
+	from := originOfLatest(in)
 	if err := p.keys.apply(r); err != nil {
 		return err
 	}
@@ -238,6 +245,11 @@ func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record,
 	named, key := r.Partition, r.Key.Bytes
 	if err := p.prepare(ctx, r); err != nil {
 		return err
+	}
+	if r.Key.Bytes != nil && r.Partition < 0 && !p.placement.isChosen {
+		if err := p.choosePartitioner(ctx, to, importedKeys(key, named, in)); err != nil {
+			return err
+		}
 	}
 	if hasNewID := key != nil && !bytes.Equal(key, r.Key.Bytes); hasNewID || !p.readsRecords() {
 		named = -1 // no partition has this key yet, or the input names none

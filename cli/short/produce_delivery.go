@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/text"
 )
@@ -28,6 +29,8 @@ type delivery struct {
 	namesLines bool
 	// noteLoss may be nil. It is told of each record that is not written, and adds the origin to the error.
 	noteLoss func(*kgo.Record, origin, error) error
+	// hash may be nil. It replaces the hash of the client's default partitioner.
+	hash func() *records.Partitioner
 	// partitions is how many the topic has, or 0 if that is unknown or does not matter.
 	partitions int32
 	progress   recordProgress
@@ -55,6 +58,8 @@ func (d *delivery) open(ctx context.Context, f *flags, props cli.Properties, man
 	d.producer, err = cli.NewProducer(props, d.topic, func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
 		if manual {
 			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		} else if d.hash != nil {
+			opts = append(opts, cli.HashKeysWith(d.hash))
 		}
 		client, err = f.connect(ctx, props, opts...)
 		return client, err
@@ -128,11 +133,29 @@ func (d *delivery) hasFailed() bool {
 	return d.failed != nil && !cli.OutputClosed(d.failed)
 }
 
+func (d *delivery) hasWrittenNothing() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.progress.records.Load()+d.unconfirmed == 0
+}
+
 func (d *delivery) flush(ctx context.Context) error {
 	if d.producer == nil {
 		return nil
 	}
 	return d.producer.Flush(ctx)
+}
+
+// close flushes. If that is interrupted, the records that are left count as unconfirmed.
+func (d *delivery) close(ctx context.Context) error {
+	if d.producer == nil {
+		return nil
+	}
+	err := d.producer.Flush(ctx)
+	if d.producer.Close(); err != nil {
+		_ = d.producer.Flush(ctx) // it awaits only the callbacks, and the first error says more
+	}
+	return err
 }
 
 func (d *delivery) verb() string {

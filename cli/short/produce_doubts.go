@@ -112,33 +112,19 @@ func (a allowed) checkAge(topic string, retention time.Duration, timestamp, now 
 }
 
 // checkPartition rejects a key that would leave the partition that the input names for this topic. A partition of another topic says
-// nothing about this one.
+// nothing about this one, so such a key is only counted.
 func (p *producer) checkPartition(ctx context.Context, to *delivery, r *recordjson.Record, named int32) error {
-	if to.producer == nil || r.Partition >= 0 || named < 0 || r.Key.Bytes == nil || r.Topic != "" && r.Topic != p.topic || p.allowed.has(movedKeys) {
+	if to.producer == nil || r.Partition >= 0 || named < 0 || r.Key.Bytes == nil || p.allowed.has(movedKeys) {
 		return nil
 	}
 	if hashed, err := p.partitionOf(ctx, to, r.Key.Bytes); err != nil || hashed == named {
 		return err
 	}
+	if r.Topic != "" && r.Topic != p.topic {
+		p.placement.moved.Add(1)
+		return nil
+	}
 	return p.allowed.reject(movedKeys, fmt.Errorf(
 		"partition: the key would leave partition %d, where its earlier records would stay, even after a tombstone; "+
 			"add --keep-partitions, or the --partitioner of the topic's producers", named))
-}
-
-// partitionOf returns -1 in a dry run, and if the key does not decide the partition.
-func (p *producer) partitionOf(ctx context.Context, to *delivery, key []byte) (_ int32, err error) {
-	if to.producer == nil {
-		return -1, nil
-	}
-	if p.partitions == 0 {
-		ctx, cancel := context.WithTimeout(ctx, p.timeout)
-		defer cancel()
-		if p.partitions, err = to.producer.Partitions(ctx); err != nil {
-			return -1, cli.Refused(err)
-		}
-	}
-	if hashed, ok := p.partitioner.Of(key, p.partitions); ok {
-		return hashed, nil
-	}
-	return -1, nil
 }

@@ -34,7 +34,7 @@ func (p *producer) openInput(arguments []string, limit int) input {
 	}
 	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():
-		return recordjson.NewReader(in, jsonExpansion*limit)
+		return &previewedInput{source: recordjson.NewReader(in, jsonExpansion*limit)}
 	case encoder != nil && p.keys.separator == "" && !p.keys.tombstone:
 		return valueInput{recordjson.NewReader(in, jsonExpansion*limit), encoder.TakesArrays()}
 	case len(arguments) > 0:

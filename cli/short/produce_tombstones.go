@@ -3,6 +3,7 @@ package short
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/admin/recordjson"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/internal/schemas"
 )
@@ -64,13 +66,13 @@ func (p *producer) addTombstone(ctx context.Context, r *recordjson.Record, line 
 	all, t := p.tombstones, &tombstone{typed: r.Key.Bytes, line: line, places: map[keyPlace][]recordjson.Header{}}
 	number := len(all.inOrder)
 	all.inOrder = append(all.inOrder, t)
-	all.matcher.add(number, t.typed)
+	all.matcher.Add(number, t.typed)
 	if t.unfit = p.prepare(ctx, r); t.unfit != nil {
 		return nil //nolint:nilerr // it matters only if no partition has the key
 	}
 	t.encoded, r.Headers = r.Key.Bytes, nil
 	err := all.matcher.decode(ctx, r)
-	all.matcher.addForm(number, r.Key)
+	all.matcher.AddForm(number, r.Key.Bytes, r.Key.Decoded)
 	return err
 }
 
@@ -137,6 +139,9 @@ func (p *producer) placeUnknownKey(ctx context.Context, to *delivery, t *tombsto
 		cause = fmt.Errorf("%w; a binary key needs --key-format, and a key with a schema --key-subject", cause)
 	}
 	if err := p.allowed.reject(unknownKeys, cause); err != nil {
+		return err
+	}
+	if err := p.choosePartitioner(ctx, to, nil); err != nil && !errors.Is(err, records.ErrNoHashFits) { // no partition keeps an old value
 		return err
 	}
 	hashed, err := p.partitionOf(ctx, to, t.encoded)

@@ -40,6 +40,7 @@ func (f *flags) properties() (cli.Properties, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
+	isEmpty := f.config != "" && len(props) == 0
 	typed, err := f.typedProperties()
 	if err != nil {
 		return nil, err
@@ -55,6 +56,10 @@ func (f *flags) properties() (cli.Properties, error) {
 		f.serversSource, props["bootstrap.servers"] = serversFromEnvironment, os.Getenv(BrokersVariable)
 	default:
 		f.serversSource, props["bootstrap.servers"] = serversByDefault, defaultServers
+	}
+	// The step that writes the file may have failed, and the file may have been meant for another cluster.
+	if isEmpty && f.usesDefaultAddress() && !f.given("cluster") && os.Getenv(clusters.NameVariable) == "" {
+		return nil, fmt.Errorf("--config: %s has no properties; fill the file, or name the brokers with -b or --cluster", f.config)
 	}
 	ofKcat := cmp.Or(kcatServers(typed), kcatServers(props))
 	// Any other address sets the whole current cluster aside, so that its credentials go nowhere else.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -119,6 +120,10 @@ func (p *purge) plan(ctx context.Context, admin *cli.Admin, topics []string) ([]
 		admin.SetSearchTimeout(searchTimeout)
 	}
 	starts, stops, err := p.offsets(ctx, admin, topics, cli.Latest)
+	var guarded map[cli.TopicPartition]records.Span
+	if err == nil && !p.withWaiting {
+		guarded, err = admin.Spans(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(starts)), func(tp cli.TopicPartition) bool { return admin.Waiting(tp) == 0 }))
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -132,26 +137,14 @@ func (p *purge) plan(ctx context.Context, admin *cli.Admin, topics []string) ([]
 		if p.to.Kind == offsetreset.Offset && p.to.N > stops[tp] {
 			return nil, beyondEnd(p.to.N, tp, stops[tp])
 		}
-		if admin.Waiting(tp) > 0 && !p.withWaiting {
-			if err := rejectWaiting(ctx, admin, tp, stops[tp]); err != nil {
-				return nil, err
-			}
+		if err := guarded[tp].CheckPurge(tp, stops[tp]); err != nil {
+			return nil, fmt.Errorf("%w; add --waiting to delete them too", err)
 		}
 		if stops[tp] > starts[tp] {
 			planned = append(planned, purgedPartition{tp.Topic, tp.Partition, starts[tp], stops[tp]})
 		}
 	}
 	return planned, nil
-}
-
-// rejectWaiting fails if a purge would delete records that are not due. No lag shows that their consumers have still to read them.
-func rejectWaiting(ctx context.Context, admin *cli.Admin, tp cli.TopicPartition, stop int64) error {
-	due, err := endsOf(ctx, admin, []cli.TopicPartition{tp}, cli.Latest, true)
-	if err == nil && stop > due[tp] {
-		err = fmt.Errorf("%s has %s that no consumer could read yet, because of delivery.delay.ms; add --waiting to delete them too",
-			tp, text.Count(stop-due[tp], "record"))
-	}
-	return err
 }
 
 // explainFailedPurge supplies a message, because a DeleteRecords response has only codes.

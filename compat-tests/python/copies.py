@@ -136,7 +136,7 @@ def play(topic, language, key_language):
     first = subprocess.run(command, stderr=subprocess.PIPE, text=True, check=False)
     if first.returncode:  # one partition, or six keys, may not show the partitioner
         assert "several partitioners fit" in first.stderr, first.stderr
-        subprocess.run([*command, "--partitioner", partitioner], check=True)
+        subprocess.run([*command, "--partitioner", partitioner, "--append"], check=True)
     want, got = read(source, source_url, topic, partitions, written), read(target, target_url, copy, new_partitions, written)
     assert got == want, f"{topic}: got {got}, want {want}"
 

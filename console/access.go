@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/metadata"
@@ -63,10 +64,10 @@ func showAccess(v *visit) (*view, error) {
 	b.ACLs, b.Pager = sortedPage(v, "from", acls, aclKeys)
 	b.ACLsWhy = why(err)
 	users, err := v.users()
-	b.Users, b.UsersPager = sortedPage(v, "users", slices.DeleteFunc(users, func(u userRow) bool { return !contains(u.Name, b.Query) }), userKeys)
+	b.Users, b.UsersPager = sortedPage(v, "users", users.Without(func(u userRow) bool { return !contains(u.Name, b.Query) }), userKeys)
 	b.UsersWhy = why(err)
 	quotas, err := v.quotas()
-	b.Quotas, b.QuotasPager = sortedPage(v, "quotas", slices.DeleteFunc(quotas, func(q quotaRow) bool { return !contains(q.Entity, b.Query) }), quotaRowKeys)
+	b.Quotas, b.QuotasPager = sortedPage(v, "quotas", quotas.Without(func(q quotaRow) bool { return !contains(q.Entity, b.Query) }), quotaRowKeys)
 	b.QuotasWhy = why(err)
 	return &view{template: "access", Title: "Access", Section: "access", Body: b}, nil
 }
@@ -74,7 +75,7 @@ func showAccess(v *visit) (*view, error) {
 // words makes Kafka's names readable: TRANSACTIONAL_ID becomes transactional id.
 func words(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", " ")) }
 
-func (v *visit) acls(query string) ([]aclRow, error) {
+func (v *visit) acls(query string) (records.List[aclRow], error) {
 	acls, err := requests.AllACLs(v.Context(), v.ownBroker())
 	var rows []aclRow
 	for _, a := range acls {
@@ -84,7 +85,7 @@ func (v *visit) acls(query string) ([]aclRow, error) {
 	slices.SortFunc(rows, func(a, b aclRow) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Operation, b.Operation))
 	})
-	return rows, err
+	return records.List[aclRow]{Rows: rows, Complete: err == nil}, err
 }
 
 // searchACLs keeps the ACLs that contain the query, and those that apply to a resource or a user of that name through a prefix or a wildcard.
@@ -108,7 +109,7 @@ func (r aclRow) covers(name string) bool {
 	return r.Name == "*"
 }
 
-func (v *visit) users() ([]userRow, error) {
+func (v *visit) users() (records.List[userRow], error) {
 	users, err := requests.AllUsers(v.Context(), v.ownBroker())
 	var rows []userRow
 	for _, user := range users {
@@ -118,10 +119,10 @@ func (v *visit) users() ([]userRow, error) {
 		}
 		rows = append(rows, row)
 	}
-	return rows, err
+	return records.List[userRow]{Rows: rows, Complete: err == nil}, err
 }
 
-func (v *visit) quotas() ([]quotaRow, error) {
+func (v *visit) quotas() (records.List[quotaRow], error) {
 	quotas, err := requests.FindQuotas(v.Context(), v.ownBroker(), nil, false)
 	var rows []quotaRow
 	for _, q := range quotas {
@@ -142,5 +143,5 @@ func (v *visit) quotas() ([]quotaRow, error) {
 		rows = append(rows, quotaRow{strings.Join(of, ", "), q.Key + " = " + form.Get("value"), "/ui/access/quota?" + form.Encode()})
 	}
 	slices.SortFunc(rows, func(a, b quotaRow) int { return cmp.Or(cmp.Compare(a.Entity, b.Entity), cmp.Compare(a.Limit, b.Limit)) })
-	return rows, err
+	return records.List[quotaRow]{Rows: rows, Complete: err == nil}, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/metadata/balance"
 )
 
@@ -50,8 +51,8 @@ func (v *visit) balance() *balanceBody {
 	moves := slices.DeleteFunc(slices.Clone(s.Moves), func(m balance.MoveStatus) bool { return hidden(m.Topic) })
 	obstacles := slices.DeleteFunc(slices.Clone(s.Obstacles), func(o balance.Obstacle) bool { return hidden(o.Topic) })
 	b := &balanceBody{Status: s, Label: balanceLabel(s), MoreMoves: s.Running + s.Planned - len(moves), MoreObstacles: s.Blocked - len(obstacles)}
-	b.MoveRows, b.MovePager = paginateBy(v, "moves", moves)
-	b.ObstacleRows, b.ObstaclePager = paginateBy(v, "obstacles", byReason(obstacles))
+	b.MoveRows, b.MovePager = paginateBy(v, "moves", records.Whole(moves))
+	b.ObstacleRows, b.ObstaclePager = paginateBy(v, "obstacles", records.Whole(byReason(obstacles)))
 	b.Busy = slices.DeleteFunc(slices.Clone(s.Brokers), func(b balance.BrokerStatus) bool {
 		return b.MovesIn+b.MovesOut+b.Blocked == 0 && b.HealsInSeconds == nil
 	})

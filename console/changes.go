@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/internal/topicrule"
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
 
@@ -121,6 +122,10 @@ func emptyTopic(v *visit) (string, error) {
 	if !v.topicRow(v.img.Topic(name)).Deletes() {
 		return "", errors.New("Records can be deleted only if cleanup.policy includes delete.")
 	}
+	before, err := v.purgedOffsets(v.img.Topic(name))
+	if err != nil {
+		return "", err
+	}
 	ends := map[int32]map[protocol.TopicPartition]int64{}
 	for id, p := range v.img.Topic(name).Partitions {
 		if p.Leader < 0 {
@@ -129,7 +134,7 @@ func emptyTopic(v *visit) (string, error) {
 		if ends[p.Leader] == nil {
 			ends[p.Leader] = map[protocol.TopicPartition]int64{}
 		}
-		ends[p.Leader][protocol.TopicPartition{Topic: name, Partition: int32(id)}] = -1 // all up to the high watermark
+		ends[p.Leader][protocol.TopicPartition{Topic: name, Partition: int32(id)}] = before[id]
 	}
 	results := slices.Repeat([]error{errors.New("Not all brokers responded.")}, len(v.img.Topic(name).Partitions))
 	var asking sync.WaitGroup
@@ -152,6 +157,29 @@ func emptyTopic(v *visit) (string, error) {
 		tally.Add(name+"-"+strconv.Itoa(id), err)
 	}
 	return topicURL(name, "/partitions?done=emptied"), tally.Err()
+}
+
+// purgedOffsets has the offset before which each partition's records are deleted. Waiting records stay unless the form names them, also
+// those that arrive after the check.
+func (v *visit) purgedOffsets(t *metadata.Topic) ([]int64, error) {
+	const highWatermark = -1
+	before := slices.Repeat([]int64{highWatermark}, len(t.Partitions))
+	if t.DeliveryDelayMs() == 0 || v.FormValue("waiting") != "" {
+		return before, nil
+	}
+	spans := v.spans(partitionsOf(t))
+	for id := range before {
+		tp := protocol.TopicPartition{Topic: t.Name, Partition: int32(id)}
+		log, known := spans[partition{t.Name, tp.Partition}]
+		if !known {
+			return nil, fmt.Errorf("It is unknown whether %s has records that wait for their delay.", tp)
+		}
+		if err := log.CheckPurge(tp, log.End); err != nil {
+			return nil, fmt.Errorf("%w. To delete them too, select “Also the waiting records”.", err)
+		}
+		before[id] = log.End
+	}
+	return before, nil
 }
 
 func addPartitions(v *visit) (string, error) {

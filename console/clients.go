@@ -111,9 +111,8 @@ func listClients(v *visit) (*view, error) {
 			!slices.ContainsFunc(a.Rows, func(r clients.Row) bool { return contains(r.Object, b.Query) })
 	})
 	clients.SortByLoad(all)
-	all, b.Pager = sortedPage(v, "from", all, applicationKeys)
 	b.Sums = coverageOf(used)
-	b.Pager.Partial = !bool(b.Sums)
+	all, b.Pager = sortedPage(v, "from", covered(b.Sums, all), applicationKeys)
 	problems := &diagnosis.Report{Problems: report().Problems}
 	for _, a := range all {
 		row := listedClient{Application: a, v: v, sums: b.Sums}
@@ -212,7 +211,7 @@ func showClient(v *visit) (*view, error) {
 		table, rows := usageTables[verb], b.Of(verb)
 		table.Sums = b.Sums
 		slices.SortStableFunc(rows, busiestFirst)
-		rows, table.Pager = sortedPage(v, string(verb), rows, table.sortKeys())
+		rows, table.Pager = sortedPage(v, string(verb), covered(table.Sums, rows), table.sortKeys())
 		for _, r := range rows {
 			table.Rows = append(table.Rows, usageRow{Usage: r.Usage, Name: v.objectLink(verb, r.Object)})
 		}
@@ -232,8 +231,7 @@ func (v *visit) topicUsers(title string, verb clients.Verb, topic string, report
 	table := usageTable{Title: title, Column: "Application", Sums: coverageOf(report)}
 	rows := slices.DeleteFunc(slices.Clone(report.Rows), func(r clients.Row) bool { return r.Verb != verb || r.Object != topic })
 	slices.SortStableFunc(rows, busiestFirst)
-	rows, table.Pager = sortedPage(v, string(verb), rows, table.sortKeys())
-	table.Pager.Partial = !bool(table.Sums)
+	rows, table.Pager = sortedPage(v, string(verb), covered(table.Sums, rows), table.sortKeys())
 	for _, r := range rows {
 		table.Rows = append(table.Rows, usageRow{r.Usage, link{r.Name, clientURL(r.ID)}, r.UserName()})
 	}

@@ -65,6 +65,9 @@ func (s *search) download(w http.ResponseWriter) error {
 	} else if missing := s.unreadable(); missing != "" {
 		v.notice("%s", missing)
 	}
+	if note := s.waitingNote(); note != "" {
+		v.notice("%s", note)
+	}
 	if more || len(v.notices) > 0 {
 		out := json.NewEncoder(w)
 		out.SetEscapeHTML(false)

@@ -36,8 +36,8 @@ type flow struct {
 	Arrows        []*flowArrow
 	// Omitted counts the arrows that had no room, or whose application has ended.
 	Omitted int
-	// Partial says that a broker is missing, so that there may be more arrows, with higher rates.
-	Partial bool
+	// Complete says that no broker is missing. Otherwise there may be more arrows, with higher rates.
+	Complete coverage
 }
 
 type flowBox struct {
@@ -87,7 +87,7 @@ func (v *visit) flowAround(subject flowNode, report *clients.Report) *flow {
 	slices.SortStableFunc(rows, busiestFirst)
 	ended := slices.DeleteFunc(slices.Clone(rows), func(r clients.Row) bool { return !hasEnded(r) })
 	rows = append(slices.DeleteFunc(rows, hasEnded), ended...)
-	f := &flow{Partial: !bool(coverageOf(report))}
+	f := &flow{Complete: coverageOf(report)}
 	center := f.addBox(subject)
 	center.Subject = true
 	columns := [][]*flowBox{{center}}

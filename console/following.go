@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/console/curves"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/link/follow"
@@ -97,7 +98,7 @@ func showFollowing(v *visit) (*view, error) {
 	slices.SortFunc(matching, func(a, b follow.TopicStatus) int {
 		return cmp.Or(cmp.Compare(b.RecordsBehind, a.RecordsBehind), cmp.Compare(a.Name, b.Name))
 	})
-	b.Rows, b.Pager = sortedPage(v, "from", matching, linkTopicKeys)
+	b.Rows, b.Pager = sortedPage(v, "from", records.Whole(matching), linkTopicKeys)
 	if !b.Own {
 		b.Chart = v.graphs(curves.Question{Topics: []string{""}}).chart(curves.Key{Measure: curves.LinkLag})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -96,8 +97,8 @@ const pageSize = 50
 type pager struct {
 	// From and To count from 1; To is 0 in an empty list.
 	From, To, Total int
-	// Partial says that the list may lack rows, so that an empty list is unknown.
-	Partial bool
+	// Complete is that of the lookup. Without it, an empty list is unknown.
+	Complete bool
 	// Limited says that the viewer's permissions may hide rows.
 	Limited bool
 	// Previous and Next are links, empty at the ends.
@@ -108,16 +109,17 @@ type pager struct {
 }
 
 // paginate returns the page of a list that a request asks for.
-func paginate[T any](v *visit, all []T) ([]T, pager) { return paginateBy(v, "from", all) }
+func paginate[T any](v *visit, list records.List[T]) ([]T, pager) { return paginateBy(v, "from", list) }
 
 // paginateBy is paginate for a page with several lists, each of which has its own query parameter.
-func paginateBy[T any](v *visit, parameter string, all []T) ([]T, pager) {
+func paginateBy[T any](v *visit, parameter string, list records.List[T]) ([]T, pager) {
+	all := list.Rows
 	at, _ := strconv.Atoi(v.FormValue(parameter)) // 0 if it is no number
 	if at < 0 || at >= len(all) {
 		at = 0
 	}
 	end := min(at+pageSize, len(all))
-	p := pager{From: at + 1, To: end, Total: len(all), Limited: v.isLimited()}
+	p := pager{From: at + 1, To: end, Total: len(all), Complete: list.Complete, Limited: v.isLimited()}
 	if at > 0 {
 		p.Previous = v.with(parameter, strconv.Itoa(max(0, at-pageSize)))
 	}

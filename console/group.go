@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
@@ -86,8 +87,7 @@ func showGroup(v *visit) (*view, error) {
 	slices.Reverse(b.History.Events)
 	applyVerdicts(rows, report)
 	b.groupRow = rows[0]
-	b.Lines, b.Pager = sortedPage(v, "from", b.lines, groupLineKeys)
-	b.Pager.Partial = !responded
+	b.Lines, b.Pager = sortedPage(v, "from", records.List[*groupLine]{Rows: b.lines, Complete: responded}, groupLineKeys)
 	for _, gap := range report.Unchecked {
 		v.notice("Not checked: %s", gap)
 	}

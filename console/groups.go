@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -74,12 +75,13 @@ func (g groupRow) rank() string {
 }
 
 // groups lists those of all coordinators that the viewer may see, by name.
-func (v *visit) groups() (all []groupRow, complete bool) {
+func (v *visit) groups() records.List[groupRow] {
 	v.coversGroups()
 	if v.img.Topic(metadata.OffsetsTopic) == nil {
-		return nil, !v.outdated() // nobody has joined one yet
+		return records.List[groupRow]{Complete: !v.outdated()} // nobody has joined one yet
 	}
-	complete = true
+	var all []groupRow
+	complete := true
 	askAll(v, toAll(v, requests.GroupFilter{}), requests.ListGroups, func(id int32, groups []requests.ListedGroup, err error) {
 		if err != nil {
 			v.notice("Groups of broker %d are missing: %s", id, reason(err))
@@ -91,7 +93,7 @@ func (v *visit) groups() (all []groupRow, complete bool) {
 		}
 	})
 	slices.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.Name, b.Name) })
-	return all, v.coordinatorsRespond(metadata.OffsetsTopic, "groups") && complete
+	return records.List[groupRow]{Rows: all, Complete: v.coordinatorsRespond(metadata.OffsetsTopic, "groups") && complete}
 }
 
 // place is how far a group has come in a partition. Only a share group's coordinator tells the lag, so ShareLag is -1 for other groups.
@@ -150,7 +152,7 @@ var groupKeys = []sortKey[groupRow]{
 }
 
 // pageOfGroups completes groups with their lag in one topic, or with an empty name in all topics.
-func (v *visit) pageOfGroups(all []groupRow, topic string, offsets func([]groupRow) map[string]map[partition]place) ([]groupRow, pager) {
+func (v *visit) pageOfGroups(all records.List[groupRow], topic string, offsets func([]groupRow) map[string]map[partition]place) ([]groupRow, pager) {
 	addLags := func(rows []groupRow) { v.addLags(rows, offsets(rows), topic) }
 	rows, p := sortedPage(v, "from", all, groupKeys,
 		lookup[groupRow]{addLags, []string{"state", "members", "lag", "behind", "partitions"}, mostSorted},
@@ -169,19 +171,18 @@ type groupsBody struct {
 
 func listGroups(v *visit) (*view, error) {
 	b := &groupsBody{Query: strings.TrimSpace(v.FormValue("q")), Kind: v.FormValue("kind"), State: v.FormValue("state"), Kinds: []string{"classic", "consumer", "share", "streams"}}
-	all, complete := v.groups()
+	all := v.groups()
 	b.States = slices.Collect(maps.Values(groupVerdicts))
-	for _, g := range all {
+	for _, g := range all.Rows {
 		b.States = append(b.States, g.State)
 	}
 	b.States = slices.Compact(slices.Sorted(slices.Values(b.States)))
-	all = slices.DeleteFunc(all, func(g groupRow) bool { return !contains(g.Name, b.Query) || b.Kind != "" && g.Kind != b.Kind })
+	all = all.Without(func(g groupRow) bool { return !contains(g.Name, b.Query) || b.Kind != "" && g.Kind != b.Kind })
 	if b.State != "" {
-		complete = v.judgeGroups(all) && complete
-		all = slices.DeleteFunc(all, func(g groupRow) bool { return cmp.Or(g.verdict.Text, g.State) != b.State })
+		all.Complete = v.judgeGroups(all.Rows) && all.Complete
+		all = all.Without(func(g groupRow) bool { return cmp.Or(g.verdict.Text, g.State) != b.State })
 	}
 	b.Rows, b.Pager = v.pageOfGroups(all, "", func(rows []groupRow) map[string]map[partition]place { return v.committed(rows, nil) })
-	b.Pager.Partial = !complete
 	return &view{template: "groups", Title: "Groups", Section: "groups", Body: b}, nil
 }
 
@@ -202,7 +203,8 @@ func showReaders(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups, complete := v.groups()
+	listed := v.groups()
+	groups := listed.Rows
 	b := &readersBody{Head: head, All: len(groups)}
 	b.Asked = min(len(groups), max(1, mostAsked/max(1, len(head.Partitions))))
 	of := kmsg.NewOffsetFetchRequestGroupTopic()
@@ -211,9 +213,8 @@ func showReaders(v *visit) (*view, error) {
 		of.Partitions = append(of.Partitions, int32(id))
 	}
 	committed := v.committed(groups[:b.Asked], []kmsg.OffsetFetchRequestGroupTopic{of})
-	complete = complete && len(committed) == len(groups)
-	reading := slices.DeleteFunc(groups[:b.Asked], func(g groupRow) bool { return len(committed[g.Name]) == 0 })
+	asked := records.List[groupRow]{Rows: groups[:b.Asked], Complete: listed.Complete && len(committed) == len(groups)}
+	reading := asked.Without(func(g groupRow) bool { return len(committed[g.Name]) == 0 })
 	b.Rows, b.Pager = v.pageOfGroups(reading, head.Name, func([]groupRow) map[string]map[partition]place { return committed })
-	b.Pager.Partial = !complete
 	return &view{template: "readers", Title: head.Name + " groups", Section: "topics", Body: b}, nil
 }

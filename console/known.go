@@ -1,8 +1,11 @@
 package console
 
-import "github.com/gregor-broker/gregor/internal/text"
+import (
+	"github.com/gregor-broker/gregor/admin/records"
+	"github.com/gregor-broker/gregor/internal/text"
+)
 
-// During an outage, a page has only a part of what it asked for. So every count and sum is a figure, every list has pager.Partial,
+// During an outage, a page has only a part of what it asked for. So every count and sum is a figure, every list is a records.List,
 // and a state can be unknownState. The template "figure" shows an incomplete figure as "at least 480", or as "unknown" if it is 0.
 
 // figure is a count or a sum. The zero value is unknown.
@@ -54,6 +57,11 @@ func (c coverage) CountRate(rate float64) measure {
 		rate = 0
 	}
 	return measure{rate, bool(c), shown}
+}
+
+// covered is a list of what the brokers have contributed.
+func covered[T any](c coverage, rows []T) records.List[T] {
+	return records.List[T]{Rows: rows, Complete: bool(c)}
 }
 
 var unknownState = status{"Unknown", "off"}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/internal/text"
 )
 
@@ -50,7 +51,7 @@ func matchValue(typed string) match {
 // nullText is what the console prints for a missing key or value.
 const nullText = "null"
 
-// matchKey compares whole keys, as they are and as the console prints them: as JSON, as a number, as hex or as null.
+// matchKey finds the keys that gregor consume --key finds, and a key as the console prints it: as JSON, as a number, as hex or as null.
 func matchKey(typed string) match {
 	want, trimmed := []byte(typed), strings.TrimSpace(typed)
 	asNumber := trimmed
@@ -58,27 +59,26 @@ func matchKey(typed string) match {
 		asNumber = strconv.FormatInt(n, 10)
 	}
 	asBytes, notHex := parseHex(typed)
-	asJSON := canonicalJSON(want)
-	asString, _ := json.Marshal(typed) // any string can be written
+	asPrinted := oneLine(want)
+	wanted := records.NewKeySet()
+	wanted.Add(0, want)
 	return func(r *record) bool {
 		if r.Key == nil {
 			return trimmed == nullText
 		}
-		if bytes.Equal(r.Key, want) || string(r.Key) == trimmed || notHex == nil && bytes.Equal(r.Key, asBytes) && !readable(r.Key) {
+		if wanted.MatchBytes(r.Key) != nil || wanted.MatchDecoded(r.decodedKey.json) != nil {
 			return true
 		}
-		if r.decodedKey.json != nil {
-			if key := canonicalJSON(r.decodedKey.json); key != nil && (bytes.Equal(key, asJSON) || bytes.Equal(key, asString)) {
-				return true
-			}
+		if string(r.Key) == trimmed || notHex == nil && bytes.Equal(r.Key, asBytes) && !readable(r.Key) {
+			return true
 		}
 		n, isNumber := binaryNumber(r.Key)
-		return isNumber && n == asNumber || looksLikeJSON(asJSON) && bytes.Equal(canonicalJSON(r.Key), asJSON)
+		return isNumber && n == asNumber || looksLikeJSON(asPrinted) && bytes.Equal(oneLine(r.Key), asPrinted)
 	}
 }
 
-// canonicalJSON is JSON without its blanks, or nil for anything else.
-func canonicalJSON(b []byte) []byte {
+// oneLine is JSON without the blanks that the console adds or removes when it prints it, or nil for anything else.
+func oneLine(b []byte) []byte {
 	line, _ := json.Marshal(json.RawMessage(b))
 	return line
 }

@@ -56,6 +56,8 @@ type searchProgress struct {
 	// be read, and says why.
 	TooLarge   bool
 	Unreadable string
+	// Waiting is a sentence about the records that are left out because they are not due.
+	Waiting string
 	// Next is where to go on. Searching says that the page has ended before it was full, and Retries that only what could not be read is left.
 	Next               string
 	Searching, Retries bool
@@ -115,6 +117,7 @@ func (b *messagesBody) list(s *search) {
 	}
 	b.Progress = p
 	p.Looked, p.Bytes, p.TooLarge, p.Unreadable = s.records, s.bytes, s.hasLeftOut(), s.unreadable()
+	p.Waiting = s.waitingNote()
 	p.Percent, p.HasPercent = s.progress()
 	if err != nil {
 		p.Unreadable = "The topic cannot be read: " + err.Error() + "."

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metadata"
@@ -17,21 +18,7 @@ type partition struct {
 	ID    int32
 }
 
-// span is from where to where a partition has records.
-type span struct {
-	Start, End int64
-	// Waiting is the number of offsets before End that wait for their delay.
-	Waiting int64
-}
-
-// Due is where the partition ends for consumers, and so for the console's readers.
-func (s span) Due() int64 { return s.End - s.Waiting }
-
-// Count is how many records there are at most: compaction leaves gaps.
-func (s span) Count() int64 { return s.End - s.Start }
-
-// Last is the offset of the last record, if there is one.
-func (s span) Last() int64 { return s.End - 1 }
+type span = records.Span
 
 // offsetsAt asks the leaders for the offsets of partitions at times. Those that nobody can
 // tell are missing from the answer.
@@ -104,8 +91,7 @@ func (v *visit) spans(all []partition) map[partition]span {
 	found := make(map[partition]span, len(all))
 	v.list(times, func(p partition, end requests.Offset) {
 		if start, ok := starts[p]; ok {
-			due := end.Offset - delayed.StateOf(&end.ListOffsetsResponseTopicPartition).Waiting
-			found[p] = span{Start: start, End: max(start, end.Offset), Waiting: max(start, end.Offset) - max(start, due)}
+			found[p] = records.SpanOf(start, end.Offset, delayed.StateOf(&end.ListOffsetsResponseTopicPartition).Waiting)
 		}
 	})
 	return found

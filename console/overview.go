@@ -72,9 +72,9 @@ func overview(v *visit) (*view, error) {
 		}
 	}
 	b.Doubtful = !v.confirms(v.active()...)
-	groups, complete := v.groups()
-	b.Groups, b.GroupsResponded = figure{int64(len(groups)), complete && v.coversGroups()}, complete
-	busy := slices.DeleteFunc(groups, func(g groupRow) bool { return !g.Active() })
+	groups := v.groups()
+	b.Groups, b.GroupsResponded = figure{int64(len(groups.Rows)), groups.Complete && v.coversGroups()}, groups.Complete
+	busy := slices.DeleteFunc(groups.Rows, func(g groupRow) bool { return !g.Active() })
 	const mostMeasured = 200
 	b.Measured = min(len(busy), mostMeasured)
 	busy, b.Unmeasured = busy[:b.Measured], len(busy)-b.Measured
@@ -185,7 +185,6 @@ func (v *visit) disks(rows []brokerRow) {
 
 func listUnhealthy(v *visit) (*view, error) {
 	v.rollCall()
-	rows, p := paginate(v, v.unhealthyPartitions(v.topics()))
-	p.Partial = !v.confirms(v.active()...)
+	rows, p := paginate(v, covered(coverage(v.confirms(v.active()...)), v.unhealthyPartitions(v.topics())))
 	return &view{template: "partitions", Title: "Unhealthy partitions", Section: "overview", Body: map[string]any{"Rows": rows, "Pager": p}}, nil
 }

@@ -138,7 +138,7 @@ func (o *operand) order(op, found string, kind jsontext.Kind) (order int, ok boo
 	case kind == '"':
 		return strings.Compare(found, o.text), true
 	case kind == '{' || kind == '[':
-		return bytes.Compare(canonicalJSON([]byte(found)), canonicalJSON([]byte(o.text))), !o.quoted && !isOrder(op)
+		return bytes.Compare(oneLine([]byte(found)), oneLine([]byte(o.text))), !o.quoted && !isOrder(op)
 	}
 	return strings.Compare(found, o.text), !o.quoted && kind != '0' && !isOrder(op)
 }

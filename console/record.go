@@ -54,10 +54,12 @@ func (v *visit) recordAt(t *metadata.Topic) (*record, span, error) {
 	switch {
 	case p.err != nil:
 		return nil, within, &failure{http.StatusServiceUnavailable, "The partition cannot be read now."}
-	case p.start == p.end:
+	case p.log.Due() <= offset && offset < p.log.End:
+		return nil, within, &failure{http.StatusConflict, "This record is not due yet, because the topic has a delay. Read it with gregor consume --waiting."}
+	case p.log.Count() == 0:
 		return nil, within, &failure{http.StatusNotFound, "The partition has no records now. Its next offset is " + number(p.end) + "."}
 	case offset < p.start || offset >= p.end:
-		return nil, within, &failure{http.StatusNotFound, "The partition has no such offset now. It goes from " + number(p.start) + " to " + number(p.end-1) + "."}
+		return nil, within, &failure{http.StatusNotFound, "The partition has no such offset now. It goes from " + number(p.start) + " to " + number(p.log.Last()) + "."}
 	}
 	r, more, err := s.next()
 	if r == nil && err == nil {

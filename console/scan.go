@@ -91,6 +91,8 @@ type stream struct {
 	lacksOffsets bool
 	// start and end enclose what the scan reads in this pass.
 	start, end int64
+	// waiting counts the offsets that the scan should read, and leaves out because they are not due.
+	waiting int64
 	// next is what has not been read yet: from here on, or backwards all before it.
 	next   int64
 	buffer []entry // in the order in which they are handed out

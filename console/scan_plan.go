@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/gregor-broker/gregor/internal/text"
 )
 
 // scanPlan says what a scan reads.
@@ -42,6 +44,11 @@ func (v *visit) open(plan scanPlan) *scan {
 			continue
 		}
 		t.start, t.end = log.Start, log.Due()
+		if t.waiting = log.WaitingIn(offset, log.End); plan.upTo && plan.at.isOffset {
+			t.waiting = log.WaitingIn(log.Start, offset)
+		} else if plan.upTo { // Any offset may have an older timestamp.
+			t.waiting = log.Waiting
+		}
 		s.place(t, i, min(max(offset, t.start), t.end))
 	}
 	return s
@@ -102,7 +109,7 @@ func (s *scan) progress() (_ int64, known bool) {
 		if t.lacksOffsets {
 			return 0, false
 		}
-		all += t.log.Due() - t.log.Start
+		all += t.log.Count()
 		switch at := t.place(s.back); {
 		case s.secondPass:
 			read += t.origin - t.log.Start + t.end - at
@@ -116,6 +123,18 @@ func (s *scan) progress() (_ int64, known bool) {
 		return 100, true
 	}
 	return min(99, percent(read, all)), true
+}
+
+// waitingNote is empty unless the scan lacks records that wait for their delay.
+func (s *scan) waitingNote() string {
+	var waiting int64
+	for _, t := range s.streams {
+		waiting += t.waiting
+	}
+	if waiting == 0 {
+		return ""
+	}
+	return "Not included: " + text.Count(waiting, "record") + " not due yet. Read them with gregor consume --waiting."
 }
 
 // hasLeftOut says that batches were too large, on this page or an earlier one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/protocol"
@@ -112,16 +113,16 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []ent
 		if size > 0 { // The window's first fetch is in there.
 			buffer = new([]byte)
 		}
-		batches, err := s.fetch(t.partition, reached, most-size, buffer)
+		batches, err := s.fetch(t.partition, reached, to, most-size, buffer)
 		if err != nil {
 			return records, reached, size, err
 		}
 		if len(batches) == 0 {
 			return records, to, size, nil // compaction has removed the rest
 		}
-		for len(batches) > 0 && reached < to && (unpacked == 0 || unpacked < share) {
+		for fetched := len(batches); len(batches) > 0 && reached < to && (unpacked == 0 || unpacked < share); {
 			batch, rest, err := protocol.NextBatch(batches)
-			if protocol.IsBatchShort(err) {
+			if protocol.IsBatchShort(err) && len(batches) < fetched { // A leader cuts off only later batches.
 				break
 			}
 			if err != nil {
@@ -145,30 +146,48 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []ent
 	return records, min(reached, to), size, nil
 }
 
-// fetch returns records from an offset on, and nothing only if there are none. A leader also responds with nothing while it loads
-// records from the bucket, and then fetch waits.
-func (s *scan) fetch(of partition, offset int64, most int, buffer *[]byte) ([]byte, error) {
+// fetch returns batches from an offset on, and nothing only if there are none before end. It waits for records that are in the bucket.
+func (s *scan) fetch(of partition, offset, end int64, most int, buffer *[]byte) ([]byte, error) {
 	req := protocol.BufferedFetch{FetchRequest: fetchRequest(of, offset, most), Buffer: buffer}
-	resp, err := s.fetchPartition(of, req)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(resp.RecordBatches) > 0:
-		return resp.RecordBatches, nil
-	case offset >= resp.HighWatermark: // A scan asks only for offsets that a leader has confirmed.
-		return nil, errNotYet
-	}
-	localStart, known := s.v.offsetsAt(map[partition]int64{of: requests.EarliestLocal})[of]
-	if !known {
-		return nil, errNoSpan
-	}
-	for req.MaxWaitMillis = int32(bucketWait.Milliseconds()); offset < localStart && len(resp.RecordBatches) == 0; {
-		if s.stopped() {
-			return nil, errLoading
-		}
-		if resp, err = s.fetchPartition(of, req); err != nil {
+	for {
+		resp, err := s.fetchPartition(of, req)
+		if err != nil {
 			return nil, err
 		}
+		if len(resp.RecordBatches) > 0 {
+			return soundBatches(resp)
+		}
+		localStart, known := s.v.offsetsAt(map[partition]int64{of: requests.EarliestLocal})[of]
+		switch empty := (records.EmptyFetch{Offset: offset, VisibleEnd: resp.HighWatermark, LocalStart: localStart}); {
+		case !known:
+			return nil, errNoSpan
+		case empty.Next() >= end:
+			return nil, nil
+		case offset >= localStart: // A scan asks only for offsets that a leader has confirmed.
+			return nil, errNotYet
+		case s.stopped():
+			return nil, errLoading
+		}
+		req.MaxWaitMillis = int32(bucketWait.Milliseconds())
+	}
+}
+
+// soundBatches ends a response before a batch whose offsets would skip records or feign the end, because no checksum covers them. Of two
+// batches that overlap, either may be the damaged one.
+func soundBatches(resp *kmsg.FetchResponseTopicPartition) ([]byte, error) {
+	previous, size, next := 0, 0, int64(0)
+	for batch := range protocol.Batches(resp.RecordBatches) {
+		overlaps := batch.BaseOffset() < next
+		if overlaps {
+			size = previous
+		}
+		switch isDamaged := overlaps || batch.LastOffset() >= resp.HighWatermark; {
+		case isDamaged && size == 0:
+			return nil, errors.New("a batch has a damaged offset")
+		case isDamaged:
+			return resp.RecordBatches[:size], nil
+		}
+		previous, size, next = size, size+len(batch), batch.LastOffset()+1
 	}
 	return resp.RecordBatches, nil
 }

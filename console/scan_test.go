@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -156,17 +155,6 @@ func FuzzQuery(f *testing.F) {
 			q.match(ignore)(&record{Value: []byte(value)})
 		}
 	})
-}
-
-// TestPartitioner compares with a client's.
-func TestPartitioner(t *testing.T) {
-	clients := kgo.StickyKeyPartitioner(nil).ForTopic("t")
-	for i := range 300 {
-		key := []byte(strings.Repeat("é", i%7) + fmt.Sprint(i*i))
-		if got, want := partitionOf(key, 12), clients.Partition(&kgo.Record{Key: key}, 12); int(got) != want {
-			t.Errorf("%q: partition %d, want %d", key, got, want)
-		}
-	}
 }
 
 // FuzzInternalRecord reads what may lie in the coordinators' topics.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
@@ -127,7 +128,7 @@ func listSchemas(v *visit) (*view, error) {
 	for i, name := range subjects {
 		rows[i] = &schemaVersion{Subject: name}
 	}
-	rows, p := sortedPage(v, "from", rows, schemaKeys, lookup[*schemaVersion]{v.addNewestVersions, []string{"language", "version", "id"}, mostSorted})
+	rows, p := sortedPage(v, "from", records.Whole(rows), schemaKeys, lookup[*schemaVersion]{v.addNewestVersions, []string{"language", "version", "id"}, mostSorted})
 	return &view{template: "schemas", Title: "Schemas", Section: "schemas", Body: map[string]any{
 		"Query": query, "Rows": rows, "Pager": p, "Level": v.level(""), "Levels": compatibilityLevels,
 	}}, nil

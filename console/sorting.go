@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/gregor-broker/gregor/admin/records"
 )
 
 // sortKey orders the rows of a list by one column.
@@ -53,8 +55,8 @@ type lookup[T any] struct {
 const mostSorted = 5000
 
 // sortedPage sorts a list as the request asks, and returns a page of it as paginateBy does.
-func sortedPage[T any](v *visit, parameter string, rows []T, keys []sortKey[T], lookups ...lookup[T]) ([]T, pager) {
-	order := v.listOrder(parameter)
+func sortedPage[T any](v *visit, parameter string, list records.List[T], keys []sortKey[T], lookups ...lookup[T]) ([]T, pager) {
+	order, rows := v.listOrder(parameter), list.Rows
 	var forPage []lookup[T]
 	for _, l := range lookups {
 		if order.needs(l.keys, len(rows), l.mostRows) {
@@ -66,7 +68,7 @@ func sortedPage[T any](v *visit, parameter string, rows []T, keys []sortKey[T], 
 	for _, key := range keys {
 		order.addColumn(key.sortColumn, rows, func(i, j int) bool { return key.less(&rows[i], &rows[j]) })
 	}
-	page, p := paginateBy(v, parameter, rows)
+	page, p := paginateBy(v, parameter, list)
 	for _, l := range forPage {
 		l.fill(page)
 	}

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/gregor-broker/gregor/admin/records"
 )
 
 func TestListsSortAcrossTheirPages(t *testing.T) {
@@ -33,7 +35,7 @@ func TestOnlyASortedColumnIsLookedUpForAllRows(t *testing.T) {
 			}
 		}
 		keys := []sortKey[int]{descending("lag", func(n int) int { return n })}
-		page, _ := sortedPage(v, "from", make([]int, c.rows), keys, lookup[int]{fill, []string{"lag"}, 100})
+		page, _ := sortedPage(v, "from", records.Whole(make([]int, c.rows)), keys, lookup[int]{fill, []string{"lag"}, 100})
 		if lookedUp != c.lookedUp || page[0] != c.first || len(v.notices) != c.notices {
 			t.Errorf("%+v: %d rows were looked up, the first is %d, and the notices are %q", c, lookedUp, page[0], v.notices)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -60,21 +61,20 @@ type topicsBody struct {
 func listTopics(v *visit) (*view, error) {
 	b := &topicsBody{Query: strings.TrimSpace(v.FormValue("q")), Internal: v.FormValue("internal") != ""}
 	v.rollCall()
-	var matching []topicRow
+	matching := records.List[topicRow]{Complete: !v.outdated()}
 	for _, t := range v.topics() {
 		switch {
 		case !contains(t.Name, b.Query):
 		case t.Internal && !b.Internal:
 			b.Hidden++
 		default:
-			matching = append(matching, v.topicRow(t))
+			matching.Rows = append(matching.Rows, v.topicRow(t))
 		}
 	}
 	b.Rows, b.Pager = sortedPage(v, "from", matching, topicKeys,
 		lookup[topicRow]{v.countRecords, []string{"records"}, mostSorted},
 		lookup[topicRow]{v.addSizes, []string{"size", "bucket"}, 0},
 		lookup[topicRow]{v.chartTopics, []string{"written"}, mostSorted})
-	b.Pager.Partial = v.outdated()
 	return &view{template: "topics", Title: "Topics", Section: "topics", Body: b}, nil
 }
 
@@ -189,7 +189,7 @@ func showPartitions(v *visit) (*view, error) {
 		rows = append(rows, partitionRow{ID: int32(id), Partition: p, State: statusOf(v.state(p, least))})
 	}
 	measure := func(rows []partitionRow) { v.measurePartitions(head.Topic, rows) }
-	rows, p := sortedPage(v, "from", rows, partitionKeys, lookup[partitionRow]{measure, []string{"first", "next", "records", "size"}, 0})
+	rows, p := sortedPage(v, "from", records.Whole(rows), partitionKeys, lookup[partitionRow]{measure, []string{"first", "next", "records", "size"}, 0})
 	if v.site.o.Bucket != nil {
 		v.placeRecords(head.Topic, rows)
 	}

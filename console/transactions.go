@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/text"
 	"github.com/gregor-broker/gregor/metadata"
@@ -74,6 +75,13 @@ var transactionKeys = []sortKey[transactionRow]{
 
 func listTransactions(v *visit) (*view, error) {
 	b := &transactionsBody{Query: strings.TrimSpace(v.FormValue("q")), All: v.FormValue("all") != ""}
+	found := v.transactions().Without(func(r transactionRow) bool { return !r.matches(b.Query) || !b.All && !r.Open() })
+	slices.SortFunc(found.Rows, func(a, b transactionRow) int { return cmp.Compare(a.ID, b.ID) })
+	b.Rows, b.Pager = sortedPage(v, "from", found, transactionKeys, lookup[transactionRow]{v.describeTransactions, []string{"state", "open", "timeout"}, mostSorted})
+	return &view{template: "transactions", Title: "Transactions", Section: "transactions", Body: b}, nil
+}
+
+func (v *visit) transactions() records.List[transactionRow] {
 	var rows []transactionRow
 	complete := true
 	v.covers(allTransactions)
@@ -85,17 +93,11 @@ func listTransactions(v *visit) (*view, error) {
 				complete = false
 			}
 			for _, t := range listed {
-				row := transactionRow{ID: t.TransactionalID, State: t.TransactionState, Producer: t.ProducerID, Coordinator: id}
-				if row.matches(b.Query) && (b.All || row.Open()) {
-					rows = append(rows, row)
-				}
+				rows = append(rows, transactionRow{ID: t.TransactionalID, State: t.TransactionState, Producer: t.ProducerID, Coordinator: id})
 			}
 		})
 	}
-	slices.SortFunc(rows, func(a, b transactionRow) int { return cmp.Compare(a.ID, b.ID) })
-	b.Rows, b.Pager = sortedPage(v, "from", rows, transactionKeys, lookup[transactionRow]{v.describeTransactions, []string{"state", "open", "timeout"}, mostSorted})
-	b.Pager.Partial = !v.coordinatorsRespond(metadata.TransactionsTopic, "transactions") || !complete
-	return &view{template: "transactions", Title: "Transactions", Section: "transactions", Body: b}, nil
+	return records.List[transactionRow]{Rows: rows, Complete: v.coordinatorsRespond(metadata.TransactionsTopic, "transactions") && complete}
 }
 
 // describeTransactions completes rows with what only the coordinators know.
@@ -150,9 +152,14 @@ func showProducers(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows, p := sortedPage(v, "from", v.producers(head.Topic), producerKeys)
+	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p}}, nil
+}
+
+func (v *visit) producers(t *metadata.Topic) records.List[producerRow] {
 	var rows []producerRow
 	described := 0
-	askAll(v, byLeader(head.Topic), requests.DescribeProducers, func(_ int32, partitions []requests.PartitionProducers, _ error) {
+	askAll(v, byLeader(t), requests.DescribeProducers, func(_ int32, partitions []requests.PartitionProducers, _ error) {
 		for _, p := range partitions {
 			if p.Err != nil {
 				v.notice("Producers of partition %d are missing: %s", p.Partition, reason(p.Err))
@@ -173,7 +180,5 @@ func showProducers(v *visit) (*view, error) {
 		}
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.ID, b.ID))
 	})
-	rows, p := sortedPage(v, "from", rows, producerKeys)
-	p.Partial = described < len(head.Partitions)
-	return &view{template: "producers", Title: head.Name + " producers", Section: "topics", Body: map[string]any{"Head": head, "Rows": rows, "Pager": p}}, nil
+	return records.List[producerRow]{Rows: rows, Complete: described >= len(t.Partitions)}
 }

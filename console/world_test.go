@@ -151,6 +151,7 @@ func (w *world) fetch(req *kmsg.FetchRequest) kmsg.Response {
 		for _, p := range t.Partitions {
 			rp := kmsg.NewFetchResponseTopicPartition()
 			rp.Partition = p.Partition
+			_, rp.HighWatermark = w.span(partition{t.Topic, p.Partition})
 			for _, b := range w.logs[partition{t.Topic, p.Partition}] {
 				if b.LastOffset() >= p.FetchOffset && (len(rp.RecordBatches) == 0 || len(rp.RecordBatches)+len(b) <= int(p.PartitionMaxBytes)) {
 					rp.RecordBatches = append(rp.RecordBatches, b...)

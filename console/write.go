@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -76,11 +75,9 @@ func writeRecord(v *visit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	id := partitionOf(r.Key, len(v.img.Topic(name).Partitions))
-	if v.trimmed("p") != "" {
-		if id, err = v.partitionNumber(name); err != nil {
-			return "", err
-		}
+	id, err := v.partitionFor(v.img.Topic(name), r.Key)
+	if err != nil {
+		return "", err
 	}
 	offset, err := v.write(partition{name, id}, r)
 	return topicURL(name, "?done=written&written="+fmt.Sprintf(writtenFormat, id, offset)), err
@@ -154,33 +151,4 @@ func (v *visit) write(to partition, r protocol.Record) (int64, error) {
 		result.ErrorMessage = cmp.Or(result.ErrorRecords[0].ErrorMessage, result.ErrorMessage)
 	}
 	return result.BaseOffset, failed(result.ErrorCode, result.ErrorMessage)
-}
-
-// partitionOf chooses as Java clients do: by the key's murmur2, so that records with the
-// same key stay together.
-func partitionOf(key []byte, n int) int32 {
-	if key == nil {
-		return rand.Int32N(int32(n)) //nolint:gosec // any will do
-	}
-	return int32(murmur2(key)&0x7fffffff) % int32(n)
-}
-
-func murmur2(b []byte) uint32 {
-	const seed, m, r = 0x9747b28c, 0x5bd1e995, 24
-	h := uint32(seed) ^ uint32(len(b))
-	for ; len(b) >= 4; b = b[4:] {
-		k := uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24
-		k *= m
-		k ^= k >> r
-		h = h*m ^ k*m
-	}
-	if len(b) > 0 {
-		for i, c := range slices.Backward(b) {
-			h ^= uint32(c) << (8 * i)
-		}
-		h *= m
-	}
-	h ^= h >> 13
-	h *= m
-	return h ^ h>>15
 }

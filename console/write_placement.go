@@ -1,0 +1,48 @@
+package console
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/gregor-broker/gregor/admin/records"
+	"github.com/gregor-broker/gregor/internal/overlap"
+	"github.com/gregor-broker/gregor/metadata"
+)
+
+// partitionFor returns the form's partition, or else the one in which the topic's producers would put the key.
+func (v *visit) partitionFor(t *metadata.Topic, key []byte) (_ int32, err error) {
+	if v.trimmed("p") != "" {
+		return v.partitionNumber(t.Name)
+	}
+	partitioner, partitions := records.Java, int32(len(t.Partitions))
+	if key != nil && partitions > 1 && v.reads(t.Name) {
+		if partitioner, err = v.sampleKeys(t).ForWrite(v.configOf(t).Compact); err != nil {
+			return 0, fmt.Errorf("The topic is compacted, and %w, so the key could keep its old value in another partition. "+
+				"Search for the key, and enter its partition.", err)
+		}
+	}
+	if id, ok := partitioner.Of(key, partitions); ok {
+		return id, nil
+	}
+	return rand.Int32N(partitions), nil //nolint:gosec // any will do
+}
+
+// sampleKeys lacks the keys of waiting records, which the console does not read. A compacted topic has none.
+func (v *visit) sampleKeys(t *metadata.Topic) *records.KeySample {
+	s := v.open(scanPlan{partitions: partitionsOf(t)})
+	s.until = v.site.o.Now().Add(brokerTimeout / 2) // the write needs time too
+	source := records.KeySource{
+		Partitions: int32(len(t.Partitions)), Logs: map[int32]span{},
+		Each: func(ids []int32, read func(int, int32)) { overlap.Limited(readers, ids, read) },
+		Fetch: func(id int32, offset int64) ([]byte, error) {
+			return s.fetch(partition{t.Name, id}, offset, s.streams[id].end, records.SampledFetch, new([]byte))
+		},
+	}
+	for _, stream := range s.streams {
+		if !stream.lacksOffsets {
+			source.Logs[stream.ID] = span{Start: stream.start, End: stream.end}
+		}
+	}
+	sample, _ := records.SampleKeys(source) // the sample knows that it is incomplete
+	return sample
+}

@@ -1,4 +1,4 @@
-package short_test
+package cluster
 
 import (
 	"context"

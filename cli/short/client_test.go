@@ -8,26 +8,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
-	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/commandtest"
 )
 
 // runWith runs a command with client properties, and returns its output and warnings.
 func runWith(t *testing.T, addr, line string, properties []string) (string, error) {
 	var out strings.Builder
-	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(&cli.Session{Out: &out, Err: &out, Dial: dialer(t)})...)
+	session := &cli.Session{Out: &out, Err: &out, Dial: dialer(t)}
 	args := append(strings.Fields(line), "-b", addr, "--timeout=2m") // for a busy machine
 	for _, p := range properties {
 		args = append(args, "-X", p)
 	}
-	root.SetArgs(args)
-	err := root.ExecuteContext(t.Context())
+	err := commandtest.Execute(t.Context(), session, args...)
 	return out.String(), err
 }
 

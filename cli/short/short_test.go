@@ -7,13 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/cli"
-	"github.com/gregor-broker/gregor/cli/short"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/commandtest"
 )
@@ -22,13 +20,11 @@ import (
 func run(t *testing.T, addr, in, line string) (out, errOut string, err error) {
 	t.Helper()
 	var o, e bytes.Buffer
-	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(&cli.Session{
+	session := &cli.Session{
 		In: strings.NewReader(in), Out: &o, Err: &e, Dial: dialer(t),
 		Properties: func(string) (map[string]string, error) { return map[string]string{}, nil },
-	})...)
-	root.SetArgs(append(strings.Fields(line), "-b", addr))
-	err = root.ExecuteContext(t.Context())
+	}
+	err = commandtest.Execute(t.Context(), session, append(strings.Fields(line), "-b", addr)...)
 	return o.String(), e.String(), err
 }
 

@@ -10,11 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
-	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/commandtest"
 )
 
 // outputOf returns what a command prints, and its error. The name of a file in --config stands for its bootstrap.servers.
@@ -23,10 +21,7 @@ func outputOf(t *testing.T, line string, more ...string) string {
 	session := &cli.Session{Out: &out, Err: &out, Dial: dialer(t), Properties: func(path string) (map[string]string, error) {
 		return map[string]string{"bootstrap.servers": path}, nil
 	}}
-	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(short.Commands(session)...)
-	root.SetArgs(append(strings.Fields(line), more...))
-	err := root.ExecuteContext(t.Context())
+	err := commandtest.Execute(t.Context(), session, append(strings.Fields(line), more...)...)
 	return fmt.Sprint(out.String(), err)
 }
 

@@ -37,5 +37,16 @@ func Execute(ctx context.Context, s *cli.Session, args ...string) error {
 	root := &cobra.Command{Use: "gregor", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(short.Commands(s)...)
 	root.SetArgs(args)
+	defer takeApart(root)
 	return root.ExecuteContext(ctx)
+}
+
+// takeApart frees most of a tree of commands. Cobra keeps the completion functions of flags in a global map, and through them
+// half a megabyte for each run.
+func takeApart(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		takeApart(sub)
+	}
+	cmd.ResetCommands()
+	cmd.ResetFlags()
 }

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
@@ -15,7 +14,7 @@ import (
 func appendTxnRecord(t *testing.T, l *Log, producer int64) int64 {
 	t.Helper()
 	b := protocol.AppendBatch(nil, protocol.BatchParams{
-		BaseTimestamp: time.Now().UnixMilli(), Transactional: true, Producer: &protocol.Producer{ID: producer, BaseSequence: -1},
+		BaseTimestamp: stoppedClock().UnixMilli(), Transactional: true, Producer: &protocol.Producer{ID: producer, BaseSequence: -1},
 	}, []protocol.Record{{Key: []byte("k"), Value: []byte("v")}})
 	res, err := l.AppendAsLeader(b, AppendOptions{Origin: Coordinator, Version: 9})
 	must(t, err)
@@ -25,7 +24,7 @@ func appendTxnRecord(t *testing.T, l *Log, producer int64) int64 {
 // appendMarker ends the transaction of a producer, and returns the offset of the marker.
 func appendMarker(t *testing.T, l *Log, producer int64, commit bool) int64 {
 	t.Helper()
-	params := protocol.ControlParams{TimestampMs: time.Now().UnixMilli(), ProducerID: producer, Type: protocol.ControlAbort}
+	params := protocol.ControlParams{TimestampMs: stoppedClock().UnixMilli(), ProducerID: producer, Type: protocol.ControlAbort}
 	if commit {
 		params.Type = protocol.ControlCommit
 	}

@@ -17,9 +17,9 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 	const retention = 60 * time.Second
 	for _, how := range []string{"relaxed topic", "follower", "after a restart", "after a switch"} {
 		for codec := protocol.Gzip; codec <= protocol.Zstd; codec++ {
-			for name, claim := range claims(time.Now()) {
+			for name, claim := range claims(stoppedClock()) {
 				t.Run(fmt.Sprint(how, " ", codec, " ", name), func(t *testing.T) {
-					now := time.Now()
+					now := stoppedClock()
 					cfg := logconfig.Default()
 					cfg.RetentionMs, cfg.Validation = retention.Milliseconds(), logconfig.Relaxed
 					fsys := vfs.NewMem()
@@ -66,7 +66,7 @@ func TestUncheckedTimestampsDeleteNothing(t *testing.T) {
 // TestOldRecordsThatCameLate: a follower that copies old records deletes them when they are old, not when they were with it
 // for retention.ms. It looks into each batch once.
 func TestOldRecordsThatCameLate(t *testing.T) {
-	now := time.Now()
+	now := stoppedClock()
 	cfg := logconfig.Default()
 	cfg.RetentionMs, cfg.SegmentBytes = 3600_000, 1000
 	_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
@@ -107,7 +107,7 @@ func TestOldRecordsThatCameLate(t *testing.T) {
 
 // TestRecordsWithoutTimestamps are as old as they are in the log, however long ago their segment was begun.
 func TestRecordsWithoutTimestamps(t *testing.T) {
-	now := time.Now()
+	now := stoppedClock()
 	cfg := logconfig.Default()
 	cfg.RetentionMs, cfg.SegmentMs = 3600_000, 1<<40
 	_, l := openCompact(t, vfs.NewMem(), "/d", cfg, CleanerConfig{})
@@ -130,7 +130,7 @@ func TestRecordsWithoutTimestamps(t *testing.T) {
 
 // TestStopEndsExamination: a stop does not wait until old batches were unpacked. They go after the next start.
 func TestStopEndsExamination(t *testing.T) {
-	now := time.Now()
+	now := stoppedClock()
 	cfg := logconfig.Default()
 	cfg.RetentionMs = 3600_000
 	fsys := vfs.NewMem()

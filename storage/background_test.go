@@ -140,7 +140,7 @@ func TestUnusedEpochs(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem(), nil)
 	open := func() (*Manager, *Log) {
 		t.Helper()
-		m, err := Open(Options{FS: faulty, Dirs: []string{"a"}, NodeID: 1})
+		m, err := openStopped(Options{FS: faulty, Dirs: []string{"a"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,7 +152,7 @@ func TestUnusedEpochs(t *testing.T) {
 	}
 	add := func(l *Log, epoch int32) {
 		t.Helper()
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 		if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9, LeaderEpoch: epoch}); err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func TestUnusedEpochs(t *testing.T) {
 				return nil
 			})
 		}
-		m.Tick(time.Now().Add(2 * time.Minute))
+		m.Tick(stoppedClock().Add(2 * time.Minute))
 		if err := m.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -30,9 +29,9 @@ func TestACleanWithoutFileDescriptorsLeavesTheDirectoryOnline(t *testing.T) {
 			}
 			return nil
 		})
-		failed := m.Clean(time.Now())
+		failed := m.Clean(stoppedClock())
 		fs.SetRule(nil)
-		if later := m.Clean(time.Now().Add(retryNoSpace)); failed != 0 || later != 1 || l.Err() != nil {
+		if later := m.Clean(stoppedClock().Add(retryNoSpace)); failed != 0 || later != 1 || l.Err() != nil {
 			t.Errorf("%d logs were cleaned without descriptors and %d afterwards: %v", failed, later, l.Err())
 		}
 		if err := m.Close(context.Background()); err != nil {

@@ -87,7 +87,7 @@ func TestCostOfACleanerRound(t *testing.T) {
 			}
 			return nil
 		})
-		if cleaned := m.Clean(time.Now()); cleaned != n {
+		if cleaned := m.Clean(stoppedClock()); cleaned != n {
 			t.Fatalf("%d of %d logs cleaned", cleaned, n)
 		}
 		if recoveryWrites != 1 || cleanerWrites != 1 {
@@ -110,7 +110,7 @@ func TestCostOfACleanerRound(t *testing.T) {
 func TestLongCleanerRound(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs, late := openDirty(t, mem, 3)
-	now := time.Now()
+	now := stoppedClock()
 	m.Clean(now)
 	var order []*Log
 	for _, l := range logs {
@@ -156,7 +156,7 @@ func TestBeforeTheCleanerCheckpoint(t *testing.T) {
 				if got, err := readCommitted(l, 1<<20); err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Errorf("%s: %d records, want %d: %v", when, len(got), len(want), err)
 				}
-				m.Clean(time.Now())
+				m.Clean(stoppedClock())
 			}
 		},
 		"truncation": func(t *testing.T, s scene) {
@@ -173,7 +173,7 @@ func TestBeforeTheCleanerCheckpoint(t *testing.T) {
 				}
 				return nil
 			})
-			if n := s.m.Clean(time.Now()); n != 1 {
+			if n := s.m.Clean(stoppedClock()); n != 1 {
 				t.Errorf("%d logs cleaned", n)
 			}
 			s.disk.SetRule(nil)
@@ -194,7 +194,7 @@ func TestBeforeTheCleanerCheckpoint(t *testing.T) {
 					return math.MaxInt64
 				})
 			}
-			if n := m.Clean(time.Now()); n != 2 {
+			if n := m.Clean(stoppedClock()); n != 2 {
 				t.Fatalf("%d logs cleaned", n)
 			}
 			if got := cleanerCheckpoint(t, mem)[first.tp]; got != first.active.base {
@@ -212,7 +212,7 @@ func TestHungDiskStopsCompactionOnlyThere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fs := vfs.NewFaulty(vfs.NewMem(), nil)
-				m, err := Open(Options{FS: fs, Dirs: []string{"/a", "/b"}})
+				m, err := openStopped(Options{FS: fs, Dirs: []string{"/a", "/b"}})
 				must(t, err)
 				defer func() { must(t, m.Close(t.Context())) }()
 				hung, err := m.CreateLogIn("/a", TopicPartition{Topic: "hung"}, TopicID{1}, compactConfig(600))
@@ -229,14 +229,14 @@ func TestHungDiskStopsCompactionOnlyThere(t *testing.T) {
 				})
 				for range 2 {
 					makeDirty(t, m, sound)
-					if m.Clean(time.Now()); sound.CleanedBelow() != sound.active.base || len(m.CleanerStats().Uncleanable) != 2 {
+					if m.Clean(stoppedClock()); sound.CleanedBelow() != sound.active.base || len(m.CleanerStats().Uncleanable) != 2 {
 						t.Errorf("the log on the sound disk is clean below %d of %d", sound.CleanedBelow(), sound.active.base)
 					}
 				}
 				close(release)
 				synctest.Wait()
 				makeDirty(t, m, hung)
-				if m.Clean(time.Now()); hung.CleanedBelow() != hung.active.base {
+				if m.Clean(stoppedClock()); hung.CleanedBelow() != hung.active.base {
 					t.Errorf("after the disk has responded, its log is clean below %d of %d", hung.CleanedBelow(), hung.active.base)
 				}
 			})
@@ -265,7 +265,7 @@ func TestReplacingManySegmentsIsNoHang(t *testing.T) {
 		defer fs.SetRule(nil)
 		segments, before := len(*l.segs.Load()), m.Progress("/data")
 
-		if cleaned := m.Clean(time.Now()); cleaned != 1 {
+		if cleaned := m.Clean(stoppedClock()); cleaned != 1 {
 			t.Errorf("the cleaner gave up on a disk that responds: %d logs were cleaned", cleaned)
 		}
 		if steps := m.Progress("/data") - before; steps < int64(segments) {

@@ -55,7 +55,7 @@ func (f busyFile) Sync() error {
 func TestCloseOnABusyDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
-		m, err := Open(Options{FS: busyDisk{mem, 20 * time.Millisecond}, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
+		m, err := openStopped(Options{FS: busyDisk{mem, 20 * time.Millisecond}, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestCloseOnABusyDisk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 			if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 				t.Fatal(err)
 			}
@@ -75,7 +75,7 @@ func TestCloseOnABusyDisk(t *testing.T) {
 		if err := m.Close(ctx); err != nil {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
-		again, err := Open(Options{FS: mem, Dirs: []string{"a", "b"}, NodeID: 1})
+		again, err := openStopped(Options{FS: mem, Dirs: []string{"a", "b"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +93,7 @@ func TestCloseOnABusyDisk(t *testing.T) {
 func TestFirstFlushAfterACleanStop(t *testing.T) {
 	tp, id := TopicPartition{Topic: "t", Partition: 0}, TopicID{1}
 	open := func(fs vfs.FS) *Manager {
-		m, err := Open(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func TestFirstFlushAfterACleanStop(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 		if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +144,7 @@ func TestFirstFlushAfterACleanStop(t *testing.T) {
 func TestFirstFlushAfterAnInterruptedCreation(t *testing.T) {
 	tp, id := TopicPartition{Topic: "t", Partition: 0}, TopicID{1}
 	open := func(fs vfs.FS) *Manager {
-		m, err := Open(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func TestFirstFlushAfterAnInterruptedCreation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 		if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 			t.Fatal(err)
 		}

@@ -32,7 +32,7 @@ func TestCleanOfATruncatedLog(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.Clean(time.Now())
+		m.Clean(stoppedClock())
 	}()
 	<-reached
 	if err := l.TruncateTo((*l.segs.Load())[1].base + 1); err != nil {
@@ -48,7 +48,7 @@ func TestCleanOfATruncatedLog(t *testing.T) {
 	release()
 	<-done
 	for _, when := range []string{"after the clean", "after the next one"} {
-		if when == "after the next one" && m.Clean(time.Now()) == 0 {
+		if when == "after the next one" && m.Clean(stoppedClock()) == 0 {
 			t.Error("the log was not cleaned anew")
 		}
 		records, err := readCommitted(l, 1<<20)
@@ -81,7 +81,7 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.Clean(time.Now())
+		m.Clean(stoppedClock())
 	}()
 	<-reached
 	must(t, l.TruncateTo((*l.segs.Load())[1].base+1))
@@ -103,7 +103,6 @@ func TestErrorOfACleanAfterATruncationFailsNoDirectory(t *testing.T) {
 func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
 	cfg := compactConfig(3000)
-	// The lag also limits a segment's age. It is long, so that offsets 0 and 1 share a segment on a slow machine too.
 	cfg.MaxCompactionLagMs = 24 * time.Hour.Milliseconds()
 	m, l := openCompact(t, disk, "/d", cfg, CleanerConfig{})
 	for i := range 12 {
@@ -118,20 +117,15 @@ func TestSearchForOverdueLogsBesideATruncation(t *testing.T) {
 	first := (*l.segs.Load())[0]
 	go func() { truncated <- l.TruncateTo(1) }()
 	<-reached
+	// A wait for a mutex is no event. With one processor, this goroutine continues when the search has begun to wait.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	searching := make(chan struct{})
 	go func() {
-		_, err := l.overdue([]*segment{first}, time.Now())
+		close(searching)
+		_, err := l.overdue([]*segment{first}, stoppedClock())
 		read <- err
 	}()
-	stacks := make([]byte, 1<<20)
-	for !strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "(*segment).acquire") { // a wait for a mutex is no event
-		select {
-		case err := <-read:
-			release()
-			t.Fatalf("the search did not wait for the truncation, and returned %v", err)
-		default:
-			runtime.Gosched()
-		}
-	}
+	<-searching
 	release()
 	must(t, <-truncated)
 	must(t, <-read)

@@ -113,7 +113,7 @@ func cleanFiles(t *testing.T, files map[string][]byte, cleaned, nowMs int64) map
 	}
 	cfg := logconfig.Default()
 	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.DeleteRetentionMs, cfg.MinCleanableRatio = true, false, 1100, 3000, 0
-	m, err := Open(Options{FS: mem, Dirs: []string{"/data"}, Log: zerolog.Nop(), Defaults: cfg, NodeID: 1})
+	m, err := openStopped(Options{FS: mem, Dirs: []string{"/data"}, Log: zerolog.Nop(), Defaults: cfg, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func (r *compactRig) openOn(fs vfs.FS) error {
 	}
 	limits := tinyThresholds(uint64(r.cfg.SegmentBytes))
 	limits.cleanedSegmentBytes = cmpOr(r.segmentLimit, limits.cleanedSegmentBytes)
-	m, err := Open(Options{
+	m, err := openStopped(Options{
 		thresholds: limits,
 		FS:         fs, Dirs: dirs, Log: zerolog.Nop(), Now: func() time.Time { return r.now }, Defaults: r.cfg,
 		NodeID: 1, Cleaner: r.opts,

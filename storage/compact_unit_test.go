@@ -34,7 +34,7 @@ func compactConfig(segmentBytes int64) LogConfig {
 
 func openCompact(t *testing.T, fs vfs.FS, dir string, cfg LogConfig, c CleanerConfig) (*Manager, *Log) {
 	t.Helper()
-	m, err := Open(Options{FS: fs, Dirs: []string{dir}, Log: zerolog.Nop(), Defaults: cfg, NodeID: 1, Cleaner: c})
+	m, err := openStopped(Options{FS: fs, Dirs: []string{dir}, Log: zerolog.Nop(), Defaults: cfg, NodeID: 1, Cleaner: c})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func openCompact(t *testing.T, fs vfs.FS, dir string, cfg LogConfig, c CleanerCo
 
 func appendKeyed(t *testing.T, l *Log, key, value []byte) {
 	t.Helper()
-	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Key: key, Value: value}})
+	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, []protocol.Record{{Key: key, Value: value}})
 	res, err := l.AppendAsLeader(b, AppendOptions{Origin: Coordinator})
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestCompactionOfCommits(t *testing.T) {
 	}
 	before := l.Size()
 	m.AwaitIdle()
-	if n := m.Clean(time.Now()); n != 1 {
+	if n := m.Clean(stoppedClock()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)
 	}
 	active := l.active.size.Load()
@@ -104,7 +104,7 @@ func TestCompactionOfCommits(t *testing.T) {
 	if s.Cleanings != 1 || s.RecordsRead == 0 || s.RecordsRetained > 10 || s.BytesRead == 0 || s.LastRun.IsZero() {
 		t.Errorf("%+v", s)
 	}
-	if n := m.Clean(time.Now()); n != 0 {
+	if n := m.Clean(stoppedClock()); n != 0 {
 		t.Errorf("%d logs cleaned again", n)
 	}
 	if err := m.Close(context.Background()); err != nil {
@@ -126,10 +126,10 @@ func TestCompactionKeepsRecordsWithoutKey(t *testing.T) {
 	appendKeyed(t, l, []byte("active"), []byte("segment"))
 	l.SetConfig(cfg)
 	m.AwaitIdle()
-	if n := m.Clean(time.Now()); n != 1 {
+	if n := m.Clean(stoppedClock()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)
 	}
-	if n := m.Clean(time.Now().Add(2 * time.Duration(cfg.DeleteRetentionMs) * time.Millisecond)); n != 0 {
+	if n := m.Clean(stoppedClock().Add(2 * time.Duration(cfg.DeleteRetentionMs) * time.Millisecond)); n != 0 {
 		t.Errorf("%d logs cleaned again", n)
 	}
 	got, err := readCommitted(l, 1<<20)
@@ -209,7 +209,7 @@ func TestUncleanableLog(t *testing.T) {
 	m.AwaitIdle()
 	spoilByte(t, fs, "/data/__consumer_offsets-7/"+format.FileName(0, format.LogSuffix), 200)
 	before, segments := l.Size(), l.Segments()
-	if n := m.Clean(time.Now()); n != 1 {
+	if n := m.Clean(stoppedClock()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)
 	}
 	if u := m.CleanerStats().Uncleanable["/data"]; u.Logs != 1 || u.Bytes == 0 {
@@ -242,7 +242,7 @@ func TestDedupeBufferTooSmall(t *testing.T) {
 		}
 	}
 	l.SetHighWatermark(l.LogEndOffset())
-	if n := m.Clean(time.Now()); n != 0 || m.CleanerStats().Uncleanable["/data"].Logs != 1 {
+	if n := m.Clean(stoppedClock()); n != 0 || m.CleanerStats().Uncleanable["/data"].Logs != 1 {
 		t.Errorf("%d cleaned, %+v", n, m.CleanerStats())
 	}
 }
@@ -256,10 +256,10 @@ func TestCompactAndDelete(t *testing.T) {
 		appendKeyed(t, l, []byte(fmt.Sprint(i%10)), []byte("some value or other"))
 	}
 	m.AwaitIdle()
-	if n := m.Clean(time.Now()); n != 1 || l.LogStartOffset() != 0 {
+	if n := m.Clean(stoppedClock()); n != 1 || l.LogStartOffset() != 0 {
 		t.Fatalf("%d cleaned, start %d", n, l.LogStartOffset())
 	}
-	m.Tick(time.Now().Add(2 * time.Hour))
+	m.Tick(stoppedClock().Add(2 * time.Hour))
 	if start := l.LogStartOffset(); start != 200 || l.Size() != 0 {
 		t.Errorf("starts at %d with %d bytes", start, l.Size())
 	}
@@ -267,7 +267,7 @@ func TestCompactAndDelete(t *testing.T) {
 		appendKeyed(t, l, []byte(fmt.Sprint(i%10)), []byte("some value or other"))
 	}
 	m.AwaitIdle()
-	if n := m.Clean(time.Now()); n != 1 {
+	if n := m.Clean(stoppedClock()); n != 1 {
 		t.Errorf("%d cleaned", n)
 	}
 }
@@ -288,7 +288,7 @@ func TestDumpCompacted(t *testing.T) {
 		appendKeyed(t, l, key, value)
 	}
 	m.AwaitIdle()
-	if n := m.Clean(time.Now()); n != 1 {
+	if n := m.Clean(stoppedClock()); n != 1 {
 		t.Fatalf("%d logs cleaned", n)
 	}
 	if err := m.Close(context.Background()); err != nil {
@@ -340,7 +340,7 @@ func TestLostCheckpointsOfCompactedLog(t *testing.T) {
 			}
 			end := l.LogEndOffset()
 			m.AwaitIdle()
-			if n := m.Clean(time.Now()); n != 1 {
+			if n := m.Clean(stoppedClock()); n != 1 {
 				t.Fatal(n)
 			}
 			want, err := readCommitted(l, 1000)
@@ -375,7 +375,7 @@ func TestCleanBeforeRollIsSealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendKeyed(t, l, []byte("c"), bytes.Repeat([]byte{'v'}, 200))
-	if n := m.Clean(time.Now()); n != 1 || l.Segments() != 2 {
+	if n := m.Clean(stoppedClock()); n != 1 || l.Segments() != 2 {
 		t.Fatalf("%d cleaned, %d segments", n, l.Segments())
 	}
 	if err := m.Close(context.Background()); err != nil {

@@ -3,7 +3,6 @@ package storage
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/producers"
@@ -56,7 +55,7 @@ func TestNoBatchLacksTheFlagOfAnOpenTransaction(t *testing.T) {
 		must(t, err)
 		leader.SetHighWatermark(leader.LogEndOffset())
 	}
-	now := time.Now().UnixMilli()
+	now := stoppedClock().UnixMilli()
 	for key := range byte(6) { // two transactions, each over several segments
 		params := protocol.BatchParams{BaseTimestamp: now, Transactional: true, Producer: &protocol.Producer{ID: 7, BaseSequence: -1}}
 		write(protocol.AppendBatch(nil, params, []protocol.Record{{Key: []byte{key}, Value: make([]byte, 100)}}))
@@ -67,7 +66,7 @@ func TestNoBatchLacksTheFlagOfAnOpenTransaction(t *testing.T) {
 	_, err := follower.AppendAsFollower(readOneBatch(t, leader, 0), 0)
 	must(t, err)
 	makeDirty(t, m, leader)
-	if m.Clean(time.Now()) == 0 || readOneBatch(t, leader, 1).IsTransactional() {
+	if m.Clean(stoppedClock()) == 0 || readOneBatch(t, leader, 1).IsTransactional() {
 		t.Fatal("the flags were not cleared")
 	}
 	wantKafkaRecovers(t, leader)

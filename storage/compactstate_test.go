@@ -424,7 +424,7 @@ func TestDeleteHorizonDoesNotOverflow(t *testing.T) {
 			cfg := compactConfig(100)
 			cfg.DeleteRetentionMs = test.retentionMs
 			m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{})
-			now := time.Now()
+			now := stoppedClock()
 			params := protocol.BatchParams{BaseTimestamp: now.UnixMilli()}
 			if test.negativeHorizon {
 				params.BaseTimestamp, params.DeleteHorizon = now.UnixMilli()+test.retentionMs|math.MinInt64, true

@@ -69,7 +69,7 @@ func TestFewDescriptors(t *testing.T) {
 	disk.limit.Store(1 << 20)
 	open := func(disk vfs.FS) *Manager {
 		t.Helper()
-		m, err := Open(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7, Defaults: cfg})
+		m, err := openStopped(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7, Defaults: cfg})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,13 +82,13 @@ func TestFewDescriptors(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 1 + i%4 {
-			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 			if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 				t.Fatal(err)
 			}
 			if i%3 == 0 {
 				l.housekeepingMu.Lock()
-				_, err := l.forceRoll(l.LogEndOffset(), time.Now())
+				_, err := l.forceRoll(l.LogEndOffset(), stoppedClock())
 				l.housekeepingMu.Unlock()
 				if err != nil {
 					t.Fatal(err)
@@ -140,7 +140,7 @@ func TestFewDescriptors(t *testing.T) {
 // TestMomentWithoutDescriptors: whatever is done while the process has no descriptor left fails or waits. No log directory goes
 // offline, and the same works a moment later.
 func TestMomentWithoutDescriptors(t *testing.T) {
-	hour := time.Now().Add(time.Hour)
+	hour := stoppedClock().Add(time.Hour)
 	for name, c := range map[string]struct {
 		change func(*LogConfig)
 		do     func(m *Manager, l *Log) error

@@ -73,10 +73,10 @@ func TestStrangersStay(t *testing.T) {
 			}
 		}
 	}
-	now := time.Now()
+	now := stoppedClock()
 	both := TopicPartition{Topic: "both", Partition: 1}
 	for i := range 3 {
-		m, err := Open(Options{Dirs: dirs, NodeID: 1, Now: func() time.Time { return now }})
+		m, err := openStopped(Options{Dirs: dirs, NodeID: 1, Now: func() time.Time { return now }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -125,7 +125,7 @@ func TestStrangerInOneDirectory(t *testing.T) {
 		fs, other := vfs.NewMem(), map[string]string{"a": "b", "b": "a"}[home]
 		tp := TopicPartition{Topic: "run", Partition: 1}
 		open := func() *Manager {
-			m, err := Open(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 4})
+			m, err := openStopped(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 4})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,7 +13,7 @@ func TestCopiedIdentity(t *testing.T) {
 	for _, gone := range []string{"a", "b"} {
 		fs := vfs.NewMem()
 		open := func(dirs ...string) *Manager {
-			m, err := Open(Options{FS: fs, Dirs: dirs, NodeID: 1, ClusterID: "c", BrokerEpoch: 3})
+			m, err := openStopped(Options{FS: fs, Dirs: dirs, NodeID: 1, ClusterID: "c", BrokerEpoch: 3})
 			if err != nil {
 				t.Fatal(err)
 			}

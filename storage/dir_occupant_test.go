@@ -50,7 +50,7 @@ func (s *site) stop() {
 func (s *site) restart() {
 	s.stop()
 	var err error
-	s.Manager, err = Open(Options{FS: s.disk, Dirs: []string{s.a, s.b}, NodeID: 1, BrokerEpoch: 7})
+	s.Manager, err = openStopped(Options{FS: s.disk, Dirs: []string{s.a, s.b}, NodeID: 1, BrokerEpoch: 7})
 	s.must(err)
 }
 
@@ -75,7 +75,7 @@ func TestRetentionWaitsForConfiguration(t *testing.T) {
 	defer s.stop()
 	s.written(siteLog)
 	s.restart()
-	later := time.Now().Add(30 * 24 * time.Hour)
+	later := stoppedClock().Add(30 * 24 * time.Hour)
 	s.Tick(later)
 	if start := s.Log(siteLog).LogStartOffset(); start != 0 {
 		t.Fatalf("without its configuration the log begins at %d", start)

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -77,16 +76,16 @@ func TestStraysAreCounted(t *testing.T) {
 	size := l.Size()
 	s.must(s.StrayLog(siteLog))
 	for range 2 {
-		s.Tick(time.Now())
+		s.Tick(stoppedClock())
 		if got := s.Dirs()[0].Strays; got.Strays != 1 || got.Bytes < size {
 			t.Errorf("%+v, and the log had %d bytes", got, size)
 		}
 		s.restart()
 	}
-	s.Tick(time.Now())
+	s.Tick(stoppedClock())
 	strays, err := filepath.Glob(l.path + ".*-stray")
 	s.must(errors.Join(err, os.RemoveAll(strays[0])))
-	s.Tick(time.Now().Add(recountStraysAfter))
+	s.Tick(stoppedClock().Add(recountStraysAfter))
 	if got := s.Dirs()[0].Strays; got != (StrayUsage{}) {
 		t.Errorf("%+v after the stray was removed", got)
 	}

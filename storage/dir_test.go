@@ -44,7 +44,7 @@ func hangs(dir string, kind vfs.OpKind, release <-chan struct{}) (rule vfs.Rule,
 // other log of the same name is made, or a start would find two.
 func TestOneDirectoryHangs(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
-	m, err := Open(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,9 +75,9 @@ func TestOneDirectoryHangs(t *testing.T) {
 		others := make(chan error, 1)
 		go func() {
 			good := m.Log(TopicPartition{Topic: "t", Partition: 0})
-			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 			err := second(good.AppendAsLeader(b, AppendOptions{Version: 9}))
-			m.Tick(time.Now().Add(time.Hour))
+			m.Tick(stoppedClock().Add(time.Hour))
 			err = errors.Join(err, good.Flush(), m.DirErr("a"), create("a", 9), m.DeleteLog(TopicPartition{Topic: "t", Partition: 9}))
 			if e := create("a", c.name); !errors.Is(e, kerr.KafkaStorageError) {
 				err = errors.Join(err, fmt.Errorf("a log of the same name: %w", e))
@@ -112,7 +112,7 @@ func TestOneDirectoryHangs(t *testing.T) {
 func TestOneDirectoryFails(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem(), nil)
 	told := make(chan string, 10)
-	m, err := Open(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1, OnDirFailure: func(dir string, _ error) { told <- dir }})
+	m, err := openStopped(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1, OnDirFailure: func(dir string, _ error) { told <- dir }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestOneDirectoryFails(t *testing.T) {
 		t.Fatal("all logs are in one directory")
 	}
 	add := func(dir string) error {
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 		return second(logs[dir].AppendAsLeader(b, AppendOptions{Version: 9}))
 	}
 	faulty.SetRule(onlyFor("a", func(op vfs.Op) *vfs.Fault {
@@ -165,7 +165,7 @@ func TestOneDirectoryFails(t *testing.T) {
 	if err := m.Close(t.Context()); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Fatal(err)
 	}
-	if m, err = Open(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1}); err != nil || m.PreviousBrokerEpoch() != -1 || len(m.Logs()) != 7 {
+	if m, err = openStopped(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1}); err != nil || m.PreviousBrokerEpoch() != -1 || len(m.Logs()) != 7 {
 		t.Fatal(err)
 	}
 }
@@ -187,7 +187,7 @@ func TestDirectoriesProveTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			faulty := vfs.NewFaulty(vfs.NewMem(), nil)
-			m, err := Open(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
+			m, err := openStopped(Options{FS: faulty, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -197,7 +197,7 @@ func TestDirectoriesProveTogether(t *testing.T) {
 			if err := m.Close(t.Context()); (err != nil) != tc.fails {
 				t.Fatal(err)
 			}
-			if m, err = Open(Options{FS: faulty, Dirs: tc.next, NodeID: 1}); err != nil {
+			if m, err = openStopped(Options{FS: faulty, Dirs: tc.next, NodeID: 1}); err != nil {
 				t.Fatal(err)
 			}
 			if got := m.PreviousBrokerEpoch(); got != tc.want {
@@ -241,7 +241,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 
 // TestUnusedLogsHoldNoFiles: only a log that was written to or read has its file open.
 func TestUnusedLogsHoldNoFiles(t *testing.T) {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +274,7 @@ func TestTooManyOpenFilesBehindTheScenes(t *testing.T) {
 func tryTooManyOpenFiles(t *testing.T) {
 	mem := vfs.NewMem()
 	faulty := vfs.NewFaulty(mem, nil)
-	m, err := Open(Options{FS: faulty, Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: faulty, Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func tryTooManyOpenFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	// All that was flushed is there after a power cut.
-	if m, err = Open(Options{FS: mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1}); err != nil {
+	if m, err = openStopped(Options{FS: mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1}); err != nil {
 		t.Fatal(err)
 	}
 	again := m.Log(TopicPartition{Topic: "t", Partition: 0})
@@ -329,7 +329,7 @@ func TestOpenRefuses(t *testing.T) {
 		if o.Dirs == nil {
 			o.Dirs = []string{"a"}
 		}
-		m, err := Open(o)
+		m, err := openStopped(o)
 		if err == nil {
 			err = m.Close(t.Context())
 		}
@@ -344,7 +344,7 @@ func TestOpenRefuses(t *testing.T) {
 	if err := open(Options{NodeID: 1, ClusterID: "d"}); err == nil {
 		t.Error("took another cluster's directory")
 	}
-	m, err := Open(Options{FS: fs, Dirs: []string{"a"}, NodeID: 1, ClusterID: "c"})
+	m, err := openStopped(Options{FS: fs, Dirs: []string{"a"}, NodeID: 1, ClusterID: "c"})
 	if err != nil || m.PreviousBrokerEpoch() != 5 {
 		t.Fatal("the refusals cost the clean marker: ", err)
 	}
@@ -367,7 +367,7 @@ func TestLogInTwoDirectories(t *testing.T) {
 				fs := vfs.NewMem()
 				dirs := []string{"a", "b"}
 				for n, dir := range dirs {
-					m, err := Open(Options{FS: fs, Dirs: []string{dir}, NodeID: 1, BrokerEpoch: 5})
+					m, err := openStopped(Options{FS: fs, Dirs: []string{dir}, NodeID: 1, BrokerEpoch: 5})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -376,7 +376,7 @@ func TestLogInTwoDirectories(t *testing.T) {
 						t.Fatal(err)
 					}
 					for range 2 + 3*((n+more)%2) {
-						b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+						b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 						if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 							t.Fatal(err)
 						}
@@ -385,7 +385,7 @@ func TestLogInTwoDirectories(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				m, err := Open(Options{FS: fs, Dirs: dirs, NodeID: 1})
+				m, err := openStopped(Options{FS: fs, Dirs: dirs, NodeID: 1})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -418,7 +418,7 @@ func TestLogInTwoDirectories(t *testing.T) {
 func TestBrokerEpochAcrossRestarts(t *testing.T) {
 	fs := vfs.NewMem()
 	for epoch := range int64(3) {
-		m, err := Open(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -430,16 +430,16 @@ func TestBrokerEpochAcrossRestarts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m, err := Open(Options{FS: fs.CrashClone(1), Dirs: []string{"a", "b"}, NodeID: 1})
+	m, err := openStopped(Options{FS: fs.CrashClone(1), Dirs: []string{"a", "b"}, NodeID: 1})
 	if err != nil || m.PreviousBrokerEpoch() != 2 {
 		t.Fatal("the marker is not durable")
 	}
-	m, err = Open(Options{FS: fs.KillClone(), Dirs: []string{"a", "b"}, NodeID: 1})
+	m, err = openStopped(Options{FS: fs.KillClone(), Dirs: []string{"a", "b"}, NodeID: 1})
 	if err != nil || m.PreviousBrokerEpoch() != 2 {
 		t.Fatal(err)
 	}
 	m.unlock() // killed
-	if m, err = Open(Options{FS: m.opts.FS, Dirs: []string{"a", "b"}, NodeID: 1}); err != nil || m.PreviousBrokerEpoch() != -1 {
+	if m, err = openStopped(Options{FS: m.opts.FS, Dirs: []string{"a", "b"}, NodeID: 1}); err != nil || m.PreviousBrokerEpoch() != -1 {
 		t.Fatal("the marker outlived a start")
 	}
 }
@@ -447,7 +447,7 @@ func TestBrokerEpochAcrossRestarts(t *testing.T) {
 // What the background has taken hold of may be deleted before it comes to it: its directory has another name by then, or
 // that name is another log's, and it must be neither written nor taken for broken.
 func TestHousekeepingOfADeletedLog(t *testing.T) {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -460,7 +460,7 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.housekeepingMu.Lock()
-	_, err = l.forceRoll(l.LogEndOffset(), time.Now()) // so that there is a segment below the log start
+	_, err = l.forceRoll(l.LogEndOffset(), stoppedClock()) // so that there is a segment below the log start
 	l.housekeepingMu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -478,7 +478,7 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err := l.applyRetention(time.Now().Add(1000 * time.Hour)); n > 0 || !errors.Is(err, kerr.NotLeaderForPartition) {
+	if n, err := l.applyRetention(stoppedClock().Add(1000 * time.Hour)); n > 0 || !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("retention: %d segments, %v", n, err)
 	}
 	if err := errors.Join(l.housekeep(), l.makeSpare()); err != nil {
@@ -503,7 +503,7 @@ func TestHousekeepingOfADeletedLog(t *testing.T) {
 // Who flushes what it appended to a log that is deleted meanwhile gets an error. It went round and round before, and the
 // deletion waited for it.
 func TestFlushOfADeletedLog(t *testing.T) {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -560,7 +560,7 @@ func (g *createGate) Create(name string) (vfs.File, error) {
 // A log that is deleted while the file of its next segment is made keeps its directory until that is there.
 func TestDeleteWhileTheSpareIsMade(t *testing.T) {
 	fs := &createGate{FS: vfs.NewMem()}
-	m, err := Open(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func (f *hungUsage) Usage(dir string) (total, usable int64, err error) {
 func TestDirsDoesNotWaitForAHungDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := &hungUsage{FS: vfs.NewMem(), release: make(chan struct{})}
-		m, err := Open(Options{FS: fs, Dirs: []string{"/a", "/b"}})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"/a", "/b"}})
 		must(t, err)
 		defer func() { must(t, m.Close(t.Context())) }()
 		m.Dirs()

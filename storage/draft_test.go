@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -14,7 +13,7 @@ import (
 
 func openForDrafts(t *testing.T, fsys vfs.FS) *Manager {
 	t.Helper()
-	m, err := Open(Options{FS: fsys, Dirs: []string{"/d"}, Log: zerolog.Nop(), Now: time.Now, ClusterID: "drafts", NodeID: 1})
+	m, err := openStopped(Options{FS: fsys, Dirs: []string{"/d"}, Log: zerolog.Nop(), ClusterID: "drafts", NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

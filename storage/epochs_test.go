@@ -13,7 +13,7 @@ import (
 func TestEmptyLogKeepsTheEpochOfItsLastRecord(t *testing.T) {
 	for name, empty := range map[string]func(*testing.T, *Log) error{
 		"expired": func(t *testing.T, l *Log) error {
-			retain(t, l, time.Now().Add(365*24*time.Hour))
+			retain(t, l, stoppedClock().Add(365*24*time.Hour))
 			return nil
 		},
 		"begun at the leader's start": func(_ *testing.T, l *Log) error {
@@ -27,7 +27,7 @@ func TestEmptyLogKeepsTheEpochOfItsLastRecord(t *testing.T) {
 			disk := vfs.NewMem()
 			m, l := openCompact(t, disk, "/d", logconfig.Default(), CleanerConfig{})
 			for _, epoch := range []int32{3, 4} {
-				if _, err := l.AppendAsLeader(oneRecord("k", "v", time.Now().UnixMilli()), AppendOptions{Version: 9, LeaderEpoch: epoch}); err != nil {
+				if _, err := l.AppendAsLeader(oneRecord("k", "v", stoppedClock().UnixMilli()), AppendOptions{Version: 9, LeaderEpoch: epoch}); err != nil {
 					t.Fatal(err)
 				}
 			}

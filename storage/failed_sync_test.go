@@ -75,7 +75,7 @@ func restartAfterFailedSync(n int, like vfs.Loss) (failed string, err error) {
 		return failed, err
 	}
 	for seed := range uint64(3) {
-		m, err := Open(Options{FS: mem.CrashClone(seed), Dirs: []string{"/data"}, Defaults: r.cfg, NodeID: 1})
+		m, err := openStopped(Options{FS: mem.CrashClone(seed), Dirs: []string{"/data"}, Defaults: r.cfg, NodeID: 1})
 		if err != nil {
 			return failed, fmt.Errorf("after the power cut: %w", err)
 		}

@@ -17,7 +17,7 @@ func (f foldedFS) Stat(name string) (vfs.Info, error) {
 
 func TestFoldsNames(t *testing.T) {
 	for want, fs := range map[bool]vfs.FS{false: vfs.NewMem(), true: foldedFS{vfs.NewMem()}} {
-		m, err := Open(Options{FS: fs, Dirs: []string{"a"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"a"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

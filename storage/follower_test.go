@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/format"
@@ -15,7 +14,7 @@ import (
 // TestTruncateDropsEpochsWithoutRecords: a leader that wrote nothing in its
 // epoch forgets the epoch when it has to truncate to where it ends already.
 func TestTruncateDropsEpochsWithoutRecords(t *testing.T) {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"d"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"d"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +22,7 @@ func TestTruncateDropsEpochsWithoutRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+	b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 	if _, err := l.AppendAsLeader(b, AppendOptions{LeaderEpoch: 3, Version: 9}); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +42,7 @@ func TestTruncateDropsEpochsWithoutRecords(t *testing.T) {
 func TestStoppedBeforeGranted(t *testing.T) {
 	fs := vfs.NewMem()
 	for life, want := range []int64{-1, 5, 5} {
-		m, err := Open(Options{FS: fs, Dirs: []string{"d"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"d"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +64,7 @@ func TestShortenedLogIsNoCleanShutdown(t *testing.T) {
 	for _, hw := range []int64{3, 4} {
 		fs := vfs.NewMem()
 		open := func() *Manager {
-			m, err := Open(Options{FS: fs, Dirs: []string{"d"}, NodeID: 1, BrokerEpoch: 7})
+			m, err := openStopped(Options{FS: fs, Dirs: []string{"d"}, NodeID: 1, BrokerEpoch: 7})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -77,7 +76,7 @@ func TestShortenedLogIsNoCleanShutdown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, three())
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, three())
 		if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +102,7 @@ func TestMissingLogIsNoCleanShutdown(t *testing.T) {
 	for name, want := range map[string]int64{"nothing": 7, "removed": -1, "removed without records": 7, "moved": 7} {
 		fs := vfs.NewMem()
 		open := func() *Manager {
-			m, err := Open(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
+			m, err := openStopped(Options{FS: fs, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,7 +117,7 @@ func TestMissingLogIsNoCleanShutdown(t *testing.T) {
 			if records == nil {
 				continue
 			}
-			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, records)
+			b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, records)
 			if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 				t.Fatal(err)
 			}

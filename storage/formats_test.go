@@ -36,7 +36,7 @@ func TestLaterVersionEndsTheStartBeforeAnyWrite(t *testing.T) {
 			}
 			return nil
 		})
-		m, err := Open(Options{FS: disk, Dirs: []string{"/a", "/b"}, Mend: []string{"/b"}, NodeID: 1})
+		m, err := openStopped(Options{FS: disk, Dirs: []string{"/a", "/b"}, Mend: []string{"/b"}, NodeID: 1})
 		if err == nil {
 			err = errors.Join(m.DirErr("/b"), m.Close(context.Background()))
 		}
@@ -57,7 +57,7 @@ func TestLaterVersionEndsTheStartAfterAFailedRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := vfs.NewFaulty(mem, vfs.FailNth(0, vfs.Fault{Err: syscall.EIO}, vfs.OpRead))
-	if _, err := Open(Options{FS: disk, Dirs: []string{"/a", "/b"}, NodeID: 1}); !format.IsLaterFormat(err) {
+	if _, err := openStopped(Options{FS: disk, Dirs: []string{"/a", "/b"}, NodeID: 1}); !format.IsLaterFormat(err) {
 		t.Errorf("the start ends with %v", err)
 	}
 }

@@ -63,7 +63,7 @@ func TestBytesDoNotGrowWithSegments(t *testing.T) {
 func bytesOfOperations(t *testing.T, n int64) map[string]int64 {
 	t.Helper()
 	const tail = 100
-	end, now, mem, r := 2*n+tail, time.Now(), vfs.NewMem(), newRig(1)
+	end, now, mem, r := 2*n+tail, stoppedClock(), vfs.NewMem(), newRig(1)
 	r.now, r.cfg, r.thresholds = now, logconfig.Default(), defaultThresholds()
 	r.cfg.IndexIntervalBytes, r.cfg.RetentionMs, r.thresholds.leastTailBytes = 1, -1, 1
 	timeOf := func(offset int64) int64 { return 1e12 + offset + min(offset/n, 1)*r.cfg.SegmentMs }

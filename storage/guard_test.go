@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
@@ -15,7 +14,7 @@ import (
 // The guards count what an append and a read cost in allocations and in calls to the file system. They must not grow.
 
 func guardLog(t testing.TB, fs vfs.FS, dir string) *Log {
-	m, err := Open(Options{FS: fs, Dirs: []string{dir}, NodeID: 1})
+	m, err := openStopped(Options{FS: fs, Dirs: []string{dir}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +28,7 @@ func guardLog(t testing.TB, fs vfs.FS, dir string) *Log {
 
 // guardBatch is a batch that may be appended again and again, once its offset is 0 again.
 func guardBatch(size int, p protocol.BatchParams) protocol.Batch {
-	p.BaseTimestamp = time.Now().UnixMilli()
+	p.BaseTimestamp = stoppedClock().UnixMilli()
 	return protocol.AppendBatch(nil, p, []protocol.Record{{Key: []byte("k"), Value: bytes.Repeat([]byte("v"), size)}})
 }
 
@@ -38,7 +37,7 @@ func TestAppendAllocations(t *testing.T) {
 		t.Skip("counts allocations")
 	}
 	l := guardLog(t, vfs.OS{}, t.TempDir())
-	now := time.Now()
+	now := stoppedClock()
 	strict := guardLog(t, vfs.OS{}, t.TempDir())
 	cfg := logconfig.Default()
 	cfg.Validation = logconfig.Strict
@@ -75,7 +74,7 @@ func TestIdempotentAppendAllocations(t *testing.T) {
 		t.Skip("counts allocations")
 	}
 	l := guardLog(t, vfs.OS{}, t.TempDir())
-	now := time.Now()
+	now := stoppedClock()
 	seq := int32(0)
 	b := guardBatch(100, protocol.BatchParams{Producer: &protocol.Producer{ID: 7, BaseSequence: 0}})
 	n := testing.AllocsPerRun(1000, func() {
@@ -184,7 +183,7 @@ func BenchmarkAppend(b *testing.B) {
 			batch := guardBatch(size, protocol.BatchParams{})
 			b.SetBytes(int64(len(batch)))
 			b.ReportAllocs()
-			now := time.Now()
+			now := stoppedClock()
 			for b.Loop() {
 				batch.SetBaseOffset(0)
 				if _, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: 1, Version: 9, Now: now}); err != nil {

@@ -200,7 +200,7 @@ func tryHabit(t *testing.T, c habit, compacted, killed bool) {
 	cfg := compactConfig(3000)
 	cfg.Compact, cfg.FileDeleteDelayMs = compacted, 0
 	open := func() *Manager {
-		m, err := Open(Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: h.dirs, NodeID: 1, Defaults: cfg, BrokerEpoch: 7})
+		m, err := openStopped(Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: h.dirs, NodeID: 1, Defaults: cfg, BrokerEpoch: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +216,7 @@ func tryHabit(t *testing.T, c habit, compacted, killed bool) {
 			appendKeyed(t, l, []byte(fmt.Sprint("key", i%7, i/30)), []byte(fmt.Sprint(i, strings.Repeat("x", 900))))
 		}
 		m.AwaitIdle()
-		m.Clean(time.Now())
+		m.Clean(stoppedClock())
 	}
 	write(0, 30)
 	if err := m.Close(t.Context()); err != nil {
@@ -327,7 +327,7 @@ func TestDeleteBehindLink(t *testing.T) {
 	if err := m.DeleteLog(l.tp); err != nil {
 		t.Fatal(err)
 	}
-	m.Tick(time.Now().Add(time.Hour))
+	m.Tick(stoppedClock().Add(time.Hour))
 	if left := slices.Collect(maps.Keys(contents(t, disk))); !slices.Equal(left, []string{"/other"}) {
 		t.Errorf("%v are left", left)
 	}

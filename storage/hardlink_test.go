@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -55,7 +54,7 @@ func newSharing(t *testing.T) *sharing {
 
 func (s *sharing) open() (*Manager, *Log) {
 	s.t.Helper()
-	m, err := Open(Options{Dirs: []string{s.dir}, NodeID: 1, Log: zerolog.New(zerolog.NewTestWriter(s.t)), Defaults: s.cfg})
+	m, err := openStopped(Options{Dirs: []string{s.dir}, NodeID: 1, Log: zerolog.New(zerolog.NewTestWriter(s.t)), Defaults: s.cfg})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -68,7 +67,7 @@ func (s *sharing) open() (*Manager, *Log) {
 
 func (s *sharing) append(l *Log) {
 	s.t.Helper()
-	if _, err := l.AppendAsLeader(testBatch(3, time.Now().UnixMilli(), 300), AppendOptions{Version: 9}); err != nil {
+	if _, err := l.AppendAsLeader(testBatch(3, stoppedClock().UnixMilli(), 300), AppendOptions{Version: 9}); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -103,14 +102,14 @@ func TestCopyOfASharedFileLeavesTheVolumeItsSpace(t *testing.T) {
 	s := newSharing(t)
 	faulty := vfs.NewFaulty(vfs.OS{}, nil)
 	disk := &nearlyFull{FS: faulty, usable: copyHeadroom}
-	m, err := Open(Options{FS: disk, Dirs: []string{s.dir}, NodeID: 1, Defaults: s.cfg})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{s.dir}, NodeID: 1, Defaults: s.cfg})
 	must(t, err)
 	defer s.close(m)
 	l, err := m.CreateLog(sharedLog, TopicID{1}, s.cfg)
 	must(t, err)
 	rejected := func() {
 		t.Helper()
-		_, err := l.AppendAsLeader(testBatch(1, time.Now().UnixMilli(), 10), AppendOptions{Version: 9})
+		_, err := l.AppendAsLeader(testBatch(1, stoppedClock().UnixMilli(), 10), AppendOptions{Version: 9})
 		left, _ := filepath.Glob(filepath.Join(s.dir, sharedLog.String(), "*"+format.TmpSuffix))
 		if !space.Lacking(err) || l.Err() != nil || len(left) > 0 {
 			t.Fatalf("%v; the directory: %v; left behind: %v", err, l.Err(), left)

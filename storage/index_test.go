@@ -32,7 +32,7 @@ func TestCleanStartTrustsSegments(t *testing.T) {
 			}
 			m, l := openCompact(t, disk, "d", cfg, CleanerConfig{})
 			for range c.records {
-				if _, err := l.AppendAsLeader(oneRecord("k", strings.Repeat("x", c.size), time.Now().UnixMilli()), AppendOptions{Version: 9}); err != nil {
+				if _, err := l.AppendAsLeader(oneRecord("k", strings.Repeat("x", c.size), stoppedClock().UnixMilli()), AppendOptions{Version: 9}); err != nil {
 					t.Fatal(err)
 				}
 			}

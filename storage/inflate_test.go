@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,11 +19,11 @@ func manyRecords(n int, key []byte) protocol.Batch {
 	for i := range records {
 		records[i] = protocol.Record{OffsetDelta: int32(i), Key: key}
 	}
-	return protocol.AppendBatch(nil, protocol.BatchParams{Codec: protocol.Zstd, BaseTimestamp: time.Now().UnixMilli()}, records)
+	return protocol.AppendBatch(nil, protocol.BatchParams{Codec: protocol.Zstd, BaseTimestamp: stoppedClock().UnixMilli()}, records)
 }
 
 func configuredLog(t *testing.T, cfg LogConfig) *Log {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/d"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"/d"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +81,7 @@ func TestManyHeadersInFewBytes(t *testing.T) {
 	cfg.Compression = "lz4"
 	m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{})
 	defer m.Close(t.Context())
-	batch := protocol.AppendBatch(nil, protocol.BatchParams{Codec: protocol.Zstd, BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{Codec: protocol.Zstd, BaseTimestamp: stoppedClock().UnixMilli()}, []protocol.Record{
 		{Key: []byte("k"), Value: []byte("old")},
 		{Key: []byte("k"), Value: []byte("new"), OffsetDelta: 1, Headers: make([]protocol.RecordHeader, headers)},
 	})
@@ -93,7 +92,7 @@ func TestManyHeadersInFewBytes(t *testing.T) {
 	appendKeyed(t, l, []byte("next"), make([]byte, 1<<20-100)) // rolls the segment
 	m.AwaitIdle()
 	cleaned := 0
-	if took := testutil.AllocatedBytes(func() { cleaned = m.Clean(time.Now()) }); cleaned != 1 || took > 12*size+4<<20 {
+	if took := testutil.AllocatedBytes(func() { cleaned = m.Clean(stoppedClock()) }); cleaned != 1 || took > 12*size+4<<20 {
 		t.Errorf("cleaning %d logs allocates %d MB", cleaned, took>>20)
 	}
 	if got, err := readCommitted(l, 4<<20); err != nil || len(got) != 2 || string(got[0].value) != "new" {

@@ -66,10 +66,10 @@ func TestNewLogsAreSyncedBeforeTheirFirstWrite(t *testing.T) {
 	r.appendAndSync(0)
 	r.recreate(1)
 	r.recreate(2)
-	if got := r.countSyncs(func() { r.m.syncNewLogs(r.m.dirs[0], time.Now()) }); len(got) > 0 {
+	if got := r.countSyncs(func() { r.m.syncNewLogs(r.m.dirs[0], stoppedClock()) }); len(got) > 0 {
 		t.Errorf("while logs are being made: %v", got)
 	}
-	r.m.Tick(time.Now())
+	r.m.Tick(stoppedClock())
 	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1, 2) })); got != "map[gregor.journal.a:1]" {
 		t.Errorf("the first sync: %s", got)
 	}
@@ -78,7 +78,7 @@ func TestNewLogsAreSyncedBeforeTheirFirstWrite(t *testing.T) {
 
 func TestRollByTimeSyncsNothingInTheAppend(t *testing.T) {
 	r := newJournalRig(t, 1, 1<<20)
-	l, began := r.logs[0], time.Now()
+	l, began := r.logs[0], stoppedClock()
 	appendAfter := func(d time.Duration) {
 		params := protocol.BatchParams{BaseTimestamp: began.Add(d).UnixMilli()}
 		_, err := l.AppendAsLeader(protocol.AppendBatch(nil, params, three()), AppendOptions{Version: 9, Now: began.Add(d)})
@@ -136,7 +136,7 @@ func TestReleaseTakesOneFsyncForEachLog(t *testing.T) {
 		t.Errorf("a release: %v", got)
 	}
 	r.checkPowerCuts()
-	r.m.Tick(time.Now().Add(2 * time.Minute))
+	r.m.Tick(stoppedClock().Add(2 * time.Minute))
 	if l := r.logs[0]; l.RecoveryPoint() != l.LogEndOffset() {
 		t.Errorf("a while later, the recovery point is %d", l.RecoveryPoint())
 	}
@@ -167,7 +167,7 @@ func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
 	const rounds = 400
 	dir := t.TempDir()
 	opts := Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: []string{dir}, NodeID: 1}
-	m, err := Open(opts)
+	m, err := openStopped(opts)
 	must(t, err)
 	r := &journalRig{t: t, m: m, logs: make([]*Log, 1), written: make([][]string, 1), durable: make([]int, 1)}
 	r.logs[0], err = m.CreateLogIn(dir, journalPartition(0), TopicID{7}, logconfig.Default())
@@ -190,7 +190,7 @@ func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
 		}
 		return nil
 	})
-	m, err = Open(opts)
+	m, err = openStopped(opts)
 	must(t, err)
 	defer func() { must(t, m.Close(t.Context())) }()
 	if end := m.Log(journalPartition(0)).LogEndOffset(); end != rounds || most == 0 || most > before+10<<20 {
@@ -221,7 +221,7 @@ func TestReplayRollsASegmentThatHasNoRoom(t *testing.T) {
 	}
 	disk, cfg := r.withoutRecords(), logconfig.Default()
 	cfg.SegmentBytes = 5000
-	m, err := Open(Options{FS: disk, Dirs: []string{"data"}, NodeID: 1, Defaults: cfg})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{"data"}, NodeID: 1, Defaults: cfg})
 	must(t, err)
 	defer m.unlock()
 	if segments := m.Log(journalPartition(0)).Segments(); segments != 5 {

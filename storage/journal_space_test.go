@@ -5,7 +5,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
@@ -16,7 +15,7 @@ func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
 	r := newJournalRig(t, 1, defaultThresholds().journalFileBytes)
 	r.mem.SetCapacity(total)
 	r.m.SetSpaceLimits(SpaceLimits{MinFreeBytes: reserve})
-	r.m.Tick(time.Now())
+	r.m.Tick(stoppedClock())
 	for range 500 {
 		r.appendAndSync(0)
 	}
@@ -26,14 +25,14 @@ func TestJournalNeverMakesItsDirectoryFull(t *testing.T) {
 
 	// Another program leaves a little more than the reserve.
 	must(t, vfs.WriteFileAtomic(r.mem, "other", make([]byte, r.m.Space("data").FreeBytes-reserve*5/4)))
-	r.m.Tick(time.Now())
-	r.m.Tick(time.Now())
+	r.m.Tick(stoppedClock())
+	r.m.Tick(stoppedClock())
 	if size := len(journalBytes(r.mem)); size > 0 {
 		t.Errorf("on a volume that fills, the journal keeps %d bytes", size)
 	}
 	for range 200 {
 		r.appendAndSync(0)
-		r.m.Tick(time.Now())
+		r.m.Tick(stoppedClock())
 	}
 	if space := r.m.Space("data"); space.Full || space.FreeBytes < reserve*7/4 {
 		t.Errorf("the journal has grown again: %+v", space)

@@ -44,7 +44,7 @@ func journalPartition(i int) TopicPartition { return TopicPartition{Topic: "t", 
 func openJournaled(fs vfs.FS, fileBytes int64, dirs ...string) (*Manager, error) {
 	limits := defaultThresholds()
 	limits.journalFileBytes, limits.journaledTail, limits.replayedAtOnce = fileBytes, longestJournaledTail, 2
-	return Open(Options{FS: fs, Dirs: append([]string{"data"}, dirs...), NodeID: 1, thresholds: limits})
+	return openStopped(Options{FS: fs, Dirs: append([]string{"data"}, dirs...), NodeID: 1, thresholds: limits})
 }
 
 // newJournalRig returns flushed logs, whose next short tails use the journal.
@@ -74,7 +74,7 @@ func (r *journalRig) append(i, padding int) {
 	r.values++
 	value := fmt.Sprintf("value %d.%s", r.values, strings.Repeat("x", padding))
 	r.written[i] = append(r.written[i], value)
-	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: []byte(value)}})
+	batch := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, []protocol.Record{{Value: []byte(value)}})
 	_, err := r.logs[i].AppendAsLeader(batch, AppendOptions{LeaderEpoch: r.epoch, Version: 9})
 	must(r.t, err)
 }
@@ -329,7 +329,7 @@ func TestFollowersLogIsReadyForTheJournalAfterAWhile(t *testing.T) {
 	r.appendAndSync(0)
 	r.recreate(1)
 	r.append(1, 0)
-	r.m.Tick(time.Now().Add(2 * time.Minute))
+	r.m.Tick(stoppedClock().Add(2 * time.Minute))
 	r.appendAndSync(0)
 	if got := fmt.Sprint(r.countSyncs(func() { r.appendAndSync(1) })); got != "map[gregor.journal.b:1]" {
 		t.Errorf("the first sync: %s", got)
@@ -349,7 +349,7 @@ func TestStartAfterAKillWritesNoOldTailAgain(t *testing.T) {
 		r.append(0, 0)
 		must(t, r.m.checkpoint(r.logs[0].dir, format.RecoveryPointFile))
 		for n := range c.periods {
-			r.m.Tick(time.Now().Add(time.Duration(n+1) * 2 * time.Minute))
+			r.m.Tick(stoppedClock().Add(time.Duration(n+1) * 2 * time.Minute))
 		}
 		rewrites := false
 		_, err := openJournaled(vfs.NewFaulty(r.mem.KillClone(), func(op vfs.Op) *vfs.Fault {
@@ -373,7 +373,7 @@ func TestPowerCutAfterAKillLosesNoSyncedRecord(t *testing.T) {
 	requireJournalOutOfUse(t, r.mem)
 	r.checkPowerCuts()
 	for period := range 2 {
-		r.m.Tick(time.Now().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
+		r.m.Tick(stoppedClock().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
 	}
 	if bytes.Contains(journalBytes(r.mem), []byte("value ")) {
 		t.Error("the journal keeps records of the earlier process")
@@ -390,7 +390,7 @@ func TestRecordsLeaveTheJournalWithinThreePeriods(t *testing.T) {
 			t.Fatal("the journal has no record")
 		}
 		for period := range 3 {
-			r.m.Tick(time.Now().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
+			r.m.Tick(stoppedClock().Add(time.Duration(period+1) * (journal.EraseInterval + time.Second)))
 		}
 		if left := bytes.Trim(journalBytes(r.mem.CrashClone(1)), "\x00"); len(left) > 0 {
 			t.Errorf("after %d rounds, the journal keeps %.40q", rounds+1, left)

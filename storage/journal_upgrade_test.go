@@ -94,7 +94,7 @@ func TestJournalFileWithAnotherNameIsNotWrittenAgain(t *testing.T) {
 	var copied []byte
 	for start := range 2 {
 		var err error
-		r.m, err = Open(Options{FS: vfs.OS{}, Dirs: []string{dir}, NodeID: 1})
+		r.m, err = openStopped(Options{FS: vfs.OS{}, Dirs: []string{dir}, NodeID: 1})
 		must(t, err)
 		r.logs[0], err = r.m.CreateLogIn(dir, journalPartition(0), TopicID{7}, logconfig.Default())
 		must(t, err)

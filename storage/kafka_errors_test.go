@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -316,7 +315,7 @@ func (p *pinned) MaxVersion() int16 { return p.v }
 
 func TestProduceErrorsLikeKafka(t *testing.T) {
 	var real *asker
-	suffix := fmt.Sprint("-store-", time.Now().UnixNano())
+	suffix := fmt.Sprint("-store-", stoppedClock().UnixNano())
 	if addr := os.Getenv("GREGOR_KAFKA"); addr != "" {
 		real = newAsker(t, addr)
 		for name, configs := range produceTopics {
@@ -345,7 +344,7 @@ func TestProduceErrorsLikeKafka(t *testing.T) {
 				c.version = 9
 			}
 			if real != nil {
-				c.compareKafka(t, real.produce(t, c.topic+suffix, c.version, c.records(time.Now().UnixMilli())))
+				c.compareKafka(t, real.produce(t, c.topic+suffix, c.version, c.records(stoppedClock().UnixMilli())))
 			}
 			c.compareOurs(t, logs[logconfig.Relaxed][c.topic], logconfig.Relaxed)
 			c.compareOurs(t, logs[logconfig.Strict][c.topic], logconfig.Strict)
@@ -371,7 +370,7 @@ func (c *produceCase) compareOurs(t *testing.T, l *Log, mode Validation) {
 			want = c.ours.strict
 		}
 	}
-	now := time.Now()
+	now := stoppedClock()
 	end := l.LogEndOffset()
 	res, err := l.AppendAsLeader(c.records(now.UnixMilli()), AppendOptions{Version: c.version, Now: now})
 	var bad []int32
@@ -411,7 +410,7 @@ func (c *produceCase) compareOurs(t *testing.T, l *Log, mode Validation) {
 }
 
 func newTestManager(t testing.TB) *Manager {
-	m, err := Open(Options{FS: newTestFS(), Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: newTestFS(), Dirs: []string{"data"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"math"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
@@ -65,7 +64,7 @@ func TestSequencesLikeKafka(t *testing.T) {
 	m := newTestManager(t)
 	for i, c := range sequenceCases {
 		t.Run(c.name, func(t *testing.T) {
-			topic := fmt.Sprintf("sequences-%d-store-%d", i, time.Now().UnixNano())
+			topic := fmt.Sprintf("sequences-%d-store-%d", i, stoppedClock().UnixNano())
 			if real != nil {
 				real.create(t, topic, nil)
 			}
@@ -80,7 +79,7 @@ func TestSequencesLikeKafka(t *testing.T) {
 						records[i] = rec(int32(i), "k", "v")
 					}
 					return protocol.AppendBatch(nil, protocol.BatchParams{
-						BaseTimestamp: time.Now().UnixMilli(),
+						BaseTimestamp: stoppedClock().UnixMilli(),
 						Producer:      &protocol.Producer{ID: 1000, Epoch: s.epoch, BaseSequence: s.seq},
 					}, records)
 				}

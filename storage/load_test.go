@@ -21,7 +21,7 @@ func smallSegments() LogConfig {
 
 func openTwoDirs(t *testing.T, disk vfs.FS) *Manager {
 	t.Helper()
-	m, err := Open(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7, Defaults: smallSegments()})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7, Defaults: smallSegments()})
 	must(t, err)
 	return m
 }
@@ -106,11 +106,11 @@ func TestProducerOfOldRecordsOutlivesARestart(t *testing.T) {
 
 	m = openTwoDirs(t, disk)
 	defer m.Close(t.Context())
-	m.Log(tp).expireProducers(time.Now().Add(10*time.Minute), day.Milliseconds())
+	m.Log(tp).expireProducers(stoppedClock().Add(10*time.Minute), day.Milliseconds())
 	if !duplicate(m) {
 		t.Fatal("the batch was written twice")
 	}
-	m.Log(tp).expireProducers(time.Now().Add(2*time.Hour), day.Milliseconds())
+	m.Log(tp).expireProducers(stoppedClock().Add(2*time.Hour), day.Milliseconds())
 	if n, _ := m.Log(tp).Producers(); n != 0 {
 		t.Errorf("%d producers are known hours after the start", n)
 	}

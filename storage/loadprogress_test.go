@@ -31,7 +31,7 @@ func TestSlowRecoveryLogsItsProgress(t *testing.T) {
 			release()
 		}()
 		var out bytes.Buffer
-		m, err = Open(Options{FS: slow, Dirs: []string{"a", "b"}, NodeID: 1, Log: zerolog.New(zerolog.SyncWriter(&out))})
+		m, err = openStopped(Options{FS: slow, Dirs: []string{"a", "b"}, NodeID: 1, Log: zerolog.New(zerolog.SyncWriter(&out))})
 		must(t, err)
 		must(t, m.Close(t.Context()))
 		const want = `"logs":1,"loaded":0,"clean":false,"log":"orders-0","recovered_to":0,"message":"still loading logs"`

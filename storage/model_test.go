@@ -340,7 +340,7 @@ func rigConfig(rng *rand.Rand) LogConfig {
 func (r *rig) open(fs vfs.FS) error { return r.openDirs(fs, "data") }
 
 func (r *rig) openDirs(fs vfs.FS, dirs ...string) error {
-	m, err := Open(Options{FS: fs, Dirs: dirs, NodeID: 1, Defaults: r.cfg, Now: func() time.Time { return r.now }, RecoveryThreads: 1, thresholds: r.thresholds})
+	m, err := openStopped(Options{FS: fs, Dirs: dirs, NodeID: 1, Defaults: r.cfg, Now: func() time.Time { return r.now }, RecoveryThreads: 1, thresholds: r.thresholds})
 	if err != nil {
 		return err
 	}

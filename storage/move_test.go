@@ -525,7 +525,7 @@ func TestMoveToDirThatComesBack(t *testing.T) {
 			}
 			return nil
 		})
-		m, err := Open(Options{FS: again.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
+		m, err := openStopped(Options{FS: again.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -786,7 +786,7 @@ func TestMoveBesideAll(t *testing.T) {
 
 // TestPreferredDirectory: a log is made where it was asked to be, once.
 func TestPreferredDirectory(t *testing.T) {
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"a", "b"}, NodeID: 1})
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"a", "b"}, NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

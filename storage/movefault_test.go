@@ -103,7 +103,7 @@ func TestStaleCopyAlone(t *testing.T) {
 	r.appendSome(t)
 	r = r.again()
 	r.faulty.SetRule(failing(func(name string) bool { return strings.HasPrefix(name, "a") }))
-	m, err := Open(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
+	m, err := openStopped(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
 	must(t, err)
 	if l := m.Log(rigPartition); l != nil {
 		t.Errorf("a copy up to %d is used for a log up to %d", l.LogEndOffset(), r.model.end)
@@ -137,7 +137,7 @@ func TestLogLeftAloneKeepsItsName(t *testing.T) {
 	must(t, r.begin(), r.mv.Copy(t.Context()))
 	r = r.again()
 	r.faulty.SetRule(failing(func(name string) bool { return strings.HasPrefix(name, "b") }))
-	m, err := Open(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
+	m, err := openStopped(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
 	must(t, err)
 	if _, err := m.CreateLogIn("a", rigPartition, TopicID{7}, r.cfg); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("another log of its name: %v", err)
@@ -159,7 +159,7 @@ func TestMoveInterruptedByStop(t *testing.T) {
 	must(t, r.m.Close(t.Context()))
 	r = r.again()
 	r.faulty.SetRule(failing(func(name string) bool { return strings.HasPrefix(name, "b") }))
-	m, err := Open(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
+	m, err := openStopped(Options{FS: r.faulty, Dirs: []string{"a", "b"}, NodeID: 1, Defaults: r.cfg})
 	must(t, err)
 	if m.Log(rigPartition) == nil {
 		t.Error("the log is not used")

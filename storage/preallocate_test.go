@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/format"
@@ -40,7 +39,7 @@ func logSizes(t *testing.T, fsys vfs.FS, dir string) map[string]int64 {
 func appendValues(t *testing.T, l *Log, n, size int) {
 	t.Helper()
 	for range n {
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: make([]byte, size)}})
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, []protocol.Record{{Value: make([]byte, size)}})
 		if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9}); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +57,7 @@ func TestPreallocate(t *testing.T) {
 			}
 			open := func() (*Manager, *Log, *Log) {
 				t.Helper()
-				m, err := Open(Options{FS: fsys, Dirs: []string{dir}, NodeID: 1, Defaults: preallocatedConfig()})
+				m, err := openStopped(Options{FS: fsys, Dirs: []string{dir}, NodeID: 1, Defaults: preallocatedConfig()})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -139,7 +138,7 @@ func TestPreallocatedSegmentAfterKill(t *testing.T) {
 	mem := vfs.NewMem()
 	open := func(fsys vfs.FS) (*Manager, *Log) {
 		t.Helper()
-		m, err := Open(Options{FS: fsys, Dirs: []string{"/d"}, NodeID: 1, Defaults: preallocatedConfig()})
+		m, err := openStopped(Options{FS: fsys, Dirs: []string{"/d"}, NodeID: 1, Defaults: preallocatedConfig()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,12 +180,12 @@ func TestNoSpaceToPreallocate(t *testing.T) {
 		}
 		return nil
 	})
-	m, err := Open(Options{FS: disk, Dirs: []string{"/d"}, NodeID: 1})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{"/d"}, NodeID: 1})
 	must(t, err)
 	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, preallocatedConfig())
 	must(t, err)
 	for l.Segments() < 2 {
-		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli()}, []protocol.Record{{Value: make([]byte, 10_000)}})
+		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli()}, []protocol.Record{{Value: make([]byte, 10_000)}})
 		must(t, second(l.AppendAsLeader(b, AppendOptions{Version: 9})))
 	}
 	must(t, m.Close(t.Context()))

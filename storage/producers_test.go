@@ -15,8 +15,8 @@ import (
 // producer.id.expiration.ms have passed, and nothing after.
 func TestProducersTakeLittleMemory(t *testing.T) {
 	const n, most = 61_000, 90 // the map has just doubled, so this is the worst case
-	now := time.Now()
-	m, err := Open(Options{FS: vfs.OS{}, Dirs: []string{t.TempDir()}, NodeID: 1, Now: func() time.Time { return now }})
+	now := stoppedClock()
+	m, err := openStopped(Options{FS: vfs.OS{}, Dirs: []string{t.TempDir()}, NodeID: 1, Now: func() time.Time { return now }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func inUse() int64 {
 func TestProducersExpireBySilence(t *testing.T) {
 	const day = 24 * time.Hour
 	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
-	now := time.Now()
+	now := stoppedClock()
 	write := func(seq int32, ts time.Time) AppendResult {
 		t.Helper()
 		b := protocol.AppendBatch(nil, protocol.BatchParams{BaseTimestamp: ts.UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: seq}},
@@ -91,7 +91,7 @@ func TestProducersExpireBySilence(t *testing.T) {
 func TestProducersAreCountedDuringAnAppend(t *testing.T) {
 	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	b := protocol.AppendBatch(nil, protocol.BatchParams{Producer: &protocol.Producer{ID: 7}}, []protocol.Record{{Value: []byte("v")}})
-	if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9, Now: time.Now()}); err != nil {
+	if _, err := l.AppendAsLeader(b, AppendOptions{Version: 9, Now: stoppedClock()}); err != nil {
 		t.Fatal(err)
 	}
 	l.mu.Lock() // as during a write to a slow disk
@@ -106,11 +106,11 @@ func TestProducersAreCountedDuringAnAppend(t *testing.T) {
 func TestGuardOutlastsAShortExpiration(t *testing.T) {
 	_, l := openCompact(t, vfs.NewMem(), "d", logconfig.Default(), CleanerConfig{})
 	guard := l.StartVerification(7, 0, 0, true)
-	l.expireProducers(time.Now().Add(time.Minute), time.Second.Milliseconds())
+	l.expireProducers(stoppedClock().Add(time.Minute), time.Second.Milliseconds())
 	if err := l.CheckTransactional(7, 0, guard, true); err != nil {
 		t.Errorf("after a minute: %v", err)
 	}
-	l.expireProducers(time.Now().Add(2*time.Hour), time.Second.Milliseconds())
+	l.expireProducers(stoppedClock().Add(2*time.Hour), time.Second.Milliseconds())
 	if l.CheckTransactional(7, 0, guard, true) == nil {
 		t.Error("a guard that no write has used is kept for ever")
 	}
@@ -126,8 +126,8 @@ func (g *testGate) AdmitsProducer(TopicPartition) bool { return !g.closed }
 func (g *testGate) NoteProducers(added int) { g.noted += added }
 
 func TestClosedGateRejectsOnlyNewProducersOfClients(t *testing.T) {
-	gate, now := &testGate{}, time.Now()
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }, ProducerGate: gate})
+	gate, now := &testGate{}, stoppedClock()
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }, ProducerGate: gate})
 	must(t, err)
 	t.Cleanup(func() { _ = m.Close(t.Context()) })
 	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, logconfig.Default())
@@ -171,9 +171,9 @@ func TestExpiredProducersDoNotReturnAtTheNextStart(t *testing.T) {
 		"restart without new records": {restartsFirst: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			now, fs, tp := time.Now(), vfs.NewMem(), TopicPartition{Topic: "t"}
+			now, fs, tp := stoppedClock(), vfs.NewMem(), TopicPartition{Topic: "t"}
 			open := func() *Manager {
-				m, err := Open(Options{FS: fs, Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }})
+				m, err := openStopped(Options{FS: fs, Dirs: []string{"/logs"}, NodeID: 1, Now: func() time.Time { return now }})
 				must(t, err)
 				t.Cleanup(func() { _ = m.Close(t.Context()) })
 				return m

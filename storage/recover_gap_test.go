@@ -16,14 +16,14 @@ import (
 // returns are the ways in which a log comes into service without the crash recovery of its own directory. The log is in "data".
 var returns = map[string]func(r *crashRig, disk *vfs.Mem) error{
 	"moved to a stopped directory": func(r *crashRig, disk *vfs.Mem) error {
-		other, err := Open(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1})
+		other, err := openStopped(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1})
 		if err != nil {
 			return err
 		}
 		return errors.Join(other.Close(context.Background()), disk.Rename(r.l.path, otherLog), r.openDirs(disk, "other"))
 	},
 	"put in the place of another replica": func(r *crashRig, disk *vfs.Mem) error {
-		other, err := Open(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1})
+		other, err := openStopped(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1})
 		if err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ var returns = map[string]func(r *crashRig, disk *vfs.Mem) error{
 		return errors.Join(err, other.Close(context.Background()), disk.RemoveAll(otherLog), disk.Rename(r.l.path, otherLog), r.openDirs(disk, "other"))
 	},
 	"put in place while the broker runs": func(r *crashRig, disk *vfs.Mem) (err error) {
-		if r.m, err = Open(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1}); err != nil {
+		if r.m, err = openStopped(Options{FS: disk, Dirs: []string{"other"}, NodeID: 1}); err != nil {
 			return err
 		}
 		if err := disk.Rename(r.l.path, otherLog); err != nil {

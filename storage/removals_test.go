@@ -39,7 +39,7 @@ func TestFirstGap(t *testing.T) {
 
 func TestAgeOfEnd(t *testing.T) {
 	const day = 24 * time.Hour
-	now := time.Now()
+	now := stoppedClock()
 	for name, c := range map[string]struct {
 		written time.Time
 		asked   time.Duration
@@ -74,7 +74,7 @@ func TestTruncationAmongCompactedSegmentsReopensNoTransaction(t *testing.T) {
 		must(t, err)
 		l.SetHighWatermark(res.LastOffset + 1)
 	}
-	now, written := time.Now(), 0
+	now, written := stoppedClock(), 0
 	fill := func(records int) { // with keys that stay, so that no two segments become one
 		for range records {
 			written++
@@ -103,7 +103,7 @@ func TestTruncationAmongCompactedSegmentsReopensNoTransaction(t *testing.T) {
 		m.Clean(now)
 	}
 	must(t, l.TruncateTo(cut))
-	restarted, err := Open(Options{FS: disk.KillClone(), Dirs: []string{"/d"}, NodeID: 1}) // a start does not know the topic's policy
+	restarted, err := openStopped(Options{FS: disk.KillClone(), Dirs: []string{"/d"}, NodeID: 1}) // a start does not know the topic's policy
 	must(t, err)
 	for name, l := range map[string]*Log{"after the truncation": l, "after a kill": restarted.Log(l.tp)} {
 		end := l.LogEndOffset()

@@ -41,7 +41,7 @@ func TestRetentionKeepsWhatCameSince(t *testing.T) {
 		"retention.bytes": func(c *LogConfig) { c.RetentionBytes = 0 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			now := time.Now().Add(24 * time.Hour) // the files are as old as that
+			now := stoppedClock().Add(24 * time.Hour) // the files are as old as that
 			disk := vfs.NewFaulty(vfs.NewMem(), nil)
 			cfg := logconfig.Default()
 			cfg.RetentionMs = -1
@@ -84,8 +84,8 @@ func TestRetentionKeepsWhatCameSince(t *testing.T) {
 }
 
 func TestFirstRetentionCheckComesAfterTheInitialDelay(t *testing.T) {
-	began := time.Now()
-	m, err := Open(Options{FS: vfs.NewMem(), Dirs: []string{"d"}, Now: func() time.Time { return began }, InitialTaskDelay: 30 * time.Second})
+	began := stoppedClock()
+	m, err := openStopped(Options{FS: vfs.NewMem(), Dirs: []string{"d"}, Now: func() time.Time { return began }, InitialTaskDelay: 30 * time.Second})
 	must(t, err)
 	defer m.Close(t.Context())
 	cfg := smallSegments()

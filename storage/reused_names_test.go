@@ -97,7 +97,7 @@ func TestFreedNamesShareOneSync(t *testing.T) {
 		if n := syncs.Load(); n != 0 {
 			t.Fatalf("the deletions made %d syncs", n)
 		}
-		responds, began := make(chan struct{}), time.Now()
+		responds, began := make(chan struct{}), stoppedClock()
 		hang = &vfs.Fault{Until: responds}
 		for p := range int32(10) {
 			if create(s.b, "t", p) == nil {
@@ -181,7 +181,7 @@ func TestDeletionDoesNotFollowALinkToALogInService(t *testing.T) {
 		if mountedLate {
 			disk.remount()
 		}
-		s.Tick(time.Now().Add(time.Hour))
+		s.Tick(stoppedClock().Add(time.Hour))
 		if left, err := filepath.Glob(home + ".*-delete"); len(left) > 0 || err != nil {
 			t.Errorf("the links %v are left: %v", left, err)
 		}

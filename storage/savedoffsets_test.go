@@ -101,7 +101,7 @@ func TestStrayThatIsRecalledKeepsItsLogStart(t *testing.T) {
 	r := committedRig(t)
 	must(t, errors.Join(r.l.SetLogStartOffset(5), r.l.Flush(), r.m.StrayLog(rigPartition), r.m.CheckpointLogStarts()))
 	r.m.unlock()
-	m, err := Open(Options{FS: r.mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1})
+	m, err := openStopped(Options{FS: r.mem.CrashClone(1), Dirs: []string{"data"}, NodeID: 1})
 	must(t, err)
 	must(t, m.RecallStrays(func(TopicPartition, TopicID) bool { return true }))
 	if start := m.Log(rigPartition).LogStartOffset(); start != 5 {

@@ -166,7 +166,7 @@ func (s *script) config(d *datadriven.TestData) error {
 }
 
 func (s *script) open() (err error) {
-	s.m, err = Open(Options{FS: s.fs, Dirs: []string{"d"}, Defaults: s.cfg, Now: func() time.Time { return s.now }})
+	s.m, err = openStopped(Options{FS: s.fs, Dirs: []string{"d"}, Defaults: s.cfg, Now: func() time.Time { return s.now }})
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestFailedFillIsAStorageError(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem(), nil)
-	m, err := Open(Options{FS: disk, Dirs: []string{"a"}, NodeID: 1})
+	m, err := openStopped(Options{FS: disk, Dirs: []string{"a"}, NodeID: 1})
 	wantErr(t, err, nil)
 	defer m.Close(t.Context())
 	l, err := m.CreateLog(TopicPartition{Topic: "t"}, TopicID{1}, logconfig.Default())

@@ -32,7 +32,7 @@ const smallCapacity, smallReserve = 4 << 20, 1 << 20
 var smallLog = TopicPartition{Topic: "big"}
 
 func newSmallVolume(t *testing.T, minFree int64) *smallVolume {
-	v := &smallVolume{t: t, mem: vfs.NewMem(), now: time.Now()}
+	v := &smallVolume{t: t, mem: vfs.NewMem(), now: stoppedClock()}
 	v.mem.SetCapacity(smallCapacity)
 	v.open(minFree)
 	return v
@@ -42,7 +42,7 @@ func (v *smallVolume) open(minFree int64) {
 	v.t.Helper()
 	v.disk = vfs.NewFaulty(v.mem, nil)
 	space.ReleaseReserves(v.disk, []string{"/d"})
-	m, err := Open(Options{
+	m, err := openStopped(Options{
 		FS: v.disk, Dirs: []string{"/d"}, NodeID: 7, Now: func() time.Time { return v.now },
 		Space: SpaceLimits{MinFreeBytes: minFree, HighPercent: 50},
 	})
@@ -343,7 +343,7 @@ func TestCleanedSegmentWithoutSpaceForItsIndexesFailsNoDirectory(t *testing.T) {
 		}
 		return nil
 	})
-	m.Clean(time.Now())
+	m.Clean(stoppedClock())
 	must(t, l.Err())
 	disk.SetRule(nil)
 	appendKeyed(t, l, []byte{0}, nil)

@@ -17,7 +17,7 @@ import (
 // withStampedDirs opens the directories, calls use, and closes them.
 func withStampedDirs(t *testing.T, files vfs.FS, dirs []string, use func(*Manager)) {
 	t.Helper()
-	m, err := Open(Options{FS: files, Dirs: dirs, ClusterID: "stamps", NodeID: 1})
+	m, err := openStopped(Options{FS: files, Dirs: dirs, ClusterID: "stamps", NodeID: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

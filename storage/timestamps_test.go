@@ -34,7 +34,7 @@ func claims(now time.Time) map[string]int64 {
 // TestClaimedTimestampsAreCorrected: retention, seeks by time and the greatest timestamp rest on what the records say,
 // whatever the header of a batch claimed, and the batch goes to readers with its CRC right.
 func TestClaimedTimestampsAreCorrected(t *testing.T) {
-	now := time.Now()
+	now := stoppedClock()
 	for codec := protocol.None; codec <= protocol.Zstd; codec++ {
 		for name, claim := range claims(now) {
 			t.Run(fmt.Sprint(codec, " ", name), func(t *testing.T) {

@@ -59,11 +59,11 @@ func everythingAtOnce(t *testing.T, seed uint64) {
 		cfg.Compact, cfg.Delete, cfg.MinCleanableRatio = true, false, 0
 	}
 	led := &ledger{records: map[int64]written{}}
-	led.now.Store(time.Now().UnixMilli())
+	led.now.Store(stoppedClock().UnixMilli())
 	mem := vfs.NewMem()
 	for life := range 5 {
 		disk := vfs.NewFaulty(mem, nil)
-		m, err := Open(Options{FS: disk, Dirs: []string{"d"}, NodeID: 1, Defaults: cfg, Now: led.time, thresholds: tinyThresholds(1)})
+		m, err := openStopped(Options{FS: disk, Dirs: []string{"d"}, NodeID: 1, Defaults: cfg, Now: led.time, thresholds: tinyThresholds(1)})
 		if err != nil {
 			t.Fatalf("seed %d, life %d: %v", seed, life, err)
 		}

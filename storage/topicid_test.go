@@ -17,13 +17,13 @@ import (
 func TestTopicIDThatAPowerCutTookCausesNoWarning(t *testing.T) {
 	for text, warns := range map[string]bool{"": false, "\x00\x00\x00": false, "garbage": true} {
 		mem := vfs.NewMem()
-		m, err := Open(Options{FS: mem, Dirs: []string{"/d"}, NodeID: 1})
+		m, err := openStopped(Options{FS: mem, Dirs: []string{"/d"}, NodeID: 1})
 		must(t, err)
 		_, err = m.CreateLogIn("/d", TopicPartition{Topic: "t"}, TopicID{7}, logconfig.Default())
 		must(t, errors.Join(err, vfs.WriteFileAtomic(mem, "/d/t-0/"+format.PartitionMetaFile, []byte(text))))
 		m.unlock()
 		var lines strings.Builder
-		m, err = Open(Options{FS: mem.KillClone(), Dirs: []string{"/d"}, NodeID: 1, Log: zerolog.New(&lines).Level(zerolog.WarnLevel)})
+		m, err = openStopped(Options{FS: mem.KillClone(), Dirs: []string{"/d"}, NodeID: 1, Log: zerolog.New(&lines).Level(zerolog.WarnLevel)})
 		must(t, err)
 		m.unlock()
 		if (lines.Len() > 0) != warns {
@@ -35,7 +35,7 @@ func TestTopicIDThatAPowerCutTookCausesNoWarning(t *testing.T) {
 func TestUnreadableTopicIDIsNotAMissingOne(t *testing.T) {
 	t.Parallel()
 	o := Options{Dirs: []string{t.TempDir(), t.TempDir()}, NodeID: 1, Defaults: compactConfig(3000)}
-	m, err := Open(o)
+	m, err := openStopped(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestUnreadableTopicIDIsNotAMissingOne(t *testing.T) {
 	if err := errors.Join(err, m.Close(t.Context()), os.Remove(file), os.Symlink(file, file)); err != nil {
 		t.Fatal(err)
 	}
-	if m, err = Open(o); err != nil {
+	if m, err = openStopped(o); err != nil {
 		t.Fatal(err)
 	}
 	defer m.Close(t.Context())

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
@@ -15,7 +14,7 @@ func TestTieredLogKeepsItsProducersWhenItsDiskIsTruncated(t *testing.T) {
 	cfg.SegmentBytes, cfg.Remote = 100, RemoteConfig{Tiered: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}
 	m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{})
 	send := func(sequence int32) AppendResult {
-		params := protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence}}
+		params := protocol.BatchParams{BaseTimestamp: stoppedClock().UnixMilli(), Producer: &protocol.Producer{ID: 7, BaseSequence: sequence}}
 		checked, err := l.Check(protocol.AppendBatch(nil, params, []protocol.Record{{Value: []byte("v")}}), AppendOptions{Origin: Client})
 		must(t, err)
 		res, err := l.AppendChecked(checked, 0)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/format"
@@ -85,7 +84,7 @@ func TestTruncationSetsCommittedRecordsAside(t *testing.T) {
 			m, l := committedLog(t, disk)
 			size := l.Size()
 			must(t, l.TruncateTo(c.to))
-			m.Tick(time.Now())
+			m.Tick(stoppedClock())
 			if got := offsetsOnDisk(t, disk, format.StrayDirSuffix); !slices.Equal(got, c.aside) || l.LogEndOffset() != c.to {
 				t.Errorf("set aside %v, and the log ends at %d", got, l.LogEndOffset())
 			}

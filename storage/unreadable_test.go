@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
@@ -18,12 +17,12 @@ func unreadable(t *testing.T) map[string]protocol.Batch {
 	out := map[string]protocol.Batch{}
 	records := []protocol.Record{{Key: []byte("k"), Value: []byte("v")}, {OffsetDelta: 1, Key: []byte("k"), Value: []byte("w")}}
 	for codec := protocol.Gzip; codec <= protocol.Zstd; codec++ {
-		good := protocol.AppendBatch(nil, protocol.BatchParams{Codec: codec, BaseTimestamp: time.Now().UnixMilli()}, records)
+		good := protocol.AppendBatch(nil, protocol.BatchParams{Codec: codec, BaseTimestamp: stoppedClock().UnixMilli()}, records)
 		cut := protocol.Batch(good[:len(good)-12])
 		put32(8, int32(len(cut)-protocol.BatchOverhead))(cut)
 		cut.ResetCRC()
 		out[codec.String()+" cut short"] = cut
-		few := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{Codec: codec, BaseTimestamp: time.Now().UnixMilli(), LastOffsetDelta: 1}, records[1:]))
+		few := protocol.Batch(protocol.AppendBatch(nil, protocol.BatchParams{Codec: codec, BaseTimestamp: stoppedClock().UnixMilli(), LastOffsetDelta: 1}, records[1:]))
 		put32(57, 2)(few)
 		few.ResetCRC()
 		out[codec.String()+" with one record of two"] = few
@@ -44,7 +43,7 @@ func TestUnreadableBatches(t *testing.T) {
 			}
 			cfg.Validation = logconfig.Relaxed
 			l.SetConfig(cfg)
-			now := time.Now().UnixMilli()
+			now := stoppedClock().UnixMilli()
 			several := func() {
 				for i := range 20 {
 					appendKeyed(t, l, []byte("k"), []byte(fmt.Sprint(i, " of very many values of a key")))
@@ -78,7 +77,7 @@ func TestUnreadableBatches(t *testing.T) {
 			cfg.Compact, cfg.Delete = true, false
 			l.SetConfig(cfg)
 			m.AwaitIdle()
-			if n := m.Clean(time.Now()); n != 1 {
+			if n := m.Clean(stoppedClock()); n != 1 {
 				t.Fatalf("%d logs cleaned, %+v", n, m.CleanerStats())
 			}
 			if s := m.CleanerStats(); s.UnreadableBatches != 1 || s.Uncleanable["/data"].Logs != 0 {

@@ -37,7 +37,7 @@ type txnBatch struct {
 
 func (b txnBatch) bytes() []byte {
 	return protocol.AppendBatch(nil, protocol.BatchParams{
-		BaseTimestamp: time.Now().UnixMilli(), Transactional: !b.plain,
+		BaseTimestamp: stoppedClock().UnixMilli(), Transactional: !b.plain,
 		Producer: &protocol.Producer{ID: b.id, Epoch: b.epoch, BaseSequence: b.seq},
 	}, []protocol.Record{{Value: []byte("v")}})
 }
@@ -68,7 +68,7 @@ func (x *txnLog) marker(id int64, epoch int16, commit bool, coordinatorEpoch int
 		kind = protocol.ControlCommit
 	}
 	res, err := x.l.AppendAsLeader(protocol.AppendControlBatch(nil, protocol.ControlParams{
-		TimestampMs: time.Now().UnixMilli(), ProducerID: id, ProducerEpoch: epoch, Type: kind, CoordinatorEpoch: coordinatorEpoch,
+		TimestampMs: stoppedClock().UnixMilli(), ProducerID: id, ProducerEpoch: epoch, Type: kind, CoordinatorEpoch: coordinatorEpoch,
 	}), AppendOptions{Origin: Coordinator, TxnVersion: version})
 	x.l.SetHighWatermark(x.l.LogEndOffset())
 	return res, err
@@ -321,7 +321,7 @@ func TestCoordinatorWritesInATransaction(t *testing.T) {
 func TestTransactionsSurviveARestart(t *testing.T) {
 	fs := vfs.NewMem()
 	open := func() (*Manager, *txnLog) {
-		m, err := Open(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -396,7 +396,7 @@ func TestUnstableUntilTheMarkerIsCommitted(t *testing.T) {
 	x := newTxnLog(t)
 	x.begin(txnBatch{id: 7}, true)
 	marker := protocol.AppendControlBatch(nil, protocol.ControlParams{
-		TimestampMs: time.Now().UnixMilli(), ProducerID: 7, ProducerEpoch: 1, Type: protocol.ControlCommit,
+		TimestampMs: stoppedClock().UnixMilli(), ProducerID: 7, ProducerEpoch: 1, Type: protocol.ControlCommit,
 	})
 	_, err := x.l.AppendAsLeader(marker, AppendOptions{Origin: Coordinator, TxnVersion: 2})
 	wantErr(t, err, nil)
@@ -454,7 +454,7 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 	fs := vfs.NewMem()
 	open := func() (*Manager, *Log) {
 		t.Helper()
-		m, err := Open(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
+		m, err := openStopped(Options{FS: fs, Dirs: []string{"data"}, NodeID: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -471,7 +471,7 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 	wantErr(t, err, nil)
 	l.SetHighWatermark(l.LogEndOffset())
 	l.housekeepingMu.Lock()
-	_, err = l.forceRoll(l.LogEndOffset(), time.Now())
+	_, err = l.forceRoll(l.LogEndOffset(), stoppedClock())
 	l.housekeepingMu.Unlock()
 	wantErr(t, err, nil)
 	wantErr(t, m.Close(t.Context()), nil)
@@ -488,7 +488,7 @@ func TestAbortedOfASegmentThatGoes(t *testing.T) {
 		before := fs.KillClone()
 		if loaded {
 			wantErr(t, m.DeleteLog(l.TopicPartition()), nil)
-		} else if n, err := l.applyRetention(time.Now().Add(1000 * time.Hour)); n == 0 || err != nil {
+		} else if n, err := l.applyRetention(stoppedClock().Add(1000 * time.Hour)); n == 0 || err != nil {
 			t.Fatalf("%d segments went, %v", n, err)
 		}
 		if aborted, err := s.Aborted(); err != nil || len(aborted) != 1 || aborted[0] != (AbortedTxn{8, 0}) {

@@ -3,7 +3,6 @@ package storage
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -23,7 +22,7 @@ func TestFirstAppendedSinceAgreesWithAScan(t *testing.T) {
 				rt.Error(err)
 			}
 		}()
-		began := time.Now().UnixMilli() - 1000
+		began := stoppedClock().UnixMilli() - 1000
 		var appendTimes []int64 // by offset, or -1
 		for i := range int64(rapid.SampledFrom([]int{1, 20, 3 * nearBatches}).Draw(rt, "batches")) {
 			ts := began + i + rapid.SampledFrom([]int64{0, 0, 0, 0, -20, 20}).Draw(rt, "skew")

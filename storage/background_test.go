@@ -180,7 +180,7 @@ func TestUnusedEpochs(t *testing.T) {
 		m, l = open()
 		var want []EpochStart
 		for e := int32(0); e <= epoch; e += 2 {
-			want = append(want, EpochStart{e, int64(e) / 2 * 3})
+			want = append(want, EpochStart{Epoch: e, StartOffset: int64(e) / 2 * 3})
 		}
 		if got := l.EpochEntries(); len(got) != len(want) || got[len(got)-1] != want[len(want)-1] {
 			t.Errorf("after epoch %d: %v, want %v", epoch, got, want)

@@ -82,7 +82,7 @@ func (m *Manager) present() (n int) {
 // writeSiblings writes each meta.properties that does not say what it should. Where that fails the directory goes offline.
 func (m *Manager) writeSiblings(known []TopicID) {
 	for _, d := range m.dirs {
-		p := logdir.Properties{Identity: logdir.Identity{m.opts.ClusterID, m.opts.NodeID}, Version: 1, ID: d.id, Siblings: known, Marked: true}
+		p := logdir.Properties{Identity: logdir.Identity{ClusterID: m.opts.ClusterID, NodeID: m.opts.NodeID}, Version: 1, ID: d.id, Siblings: known, Marked: true}
 		if p.ClusterID == "" {
 			p.ClusterID = d.props.ClusterID
 		}

@@ -61,7 +61,7 @@ func (c *epochCache) assign(epoch int32, start int64) {
 	for n > 0 && (c.entries[n-1].Epoch >= epoch || c.entries[n-1].StartOffset >= start) {
 		n--
 	}
-	c.entries = append(c.entries[:n], EpochStart{epoch, start})
+	c.entries = append(c.entries[:n], EpochStart{Epoch: epoch, StartOffset: start})
 	c.same = min(c.same, n)
 }
 

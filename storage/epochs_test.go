@@ -39,7 +39,7 @@ func TestEmptyLogKeepsTheEpochOfItsLastRecord(t *testing.T) {
 				if err := l.AssignEpoch(5+start, 2); err != nil { // a leader that writes nothing
 					t.Fatal(err)
 				}
-				if end, epochs := l.RecordEpochs(10); l.LogStartOffset() != 2 || end != 2 || !slices.Equal(epochs, []EpochStart{{4, 1}}) {
+				if end, epochs := l.RecordEpochs(10); l.LogStartOffset() != 2 || end != 2 || !slices.Equal(epochs, []EpochStart{{Epoch: 4, StartOffset: 1}}) {
 					t.Fatalf("after %d starts the log is [%d, %d) with the epochs %v", start, l.LogStartOffset(), end, epochs)
 				}
 				if err := m.Close(context.Background()); err != nil {

@@ -94,7 +94,7 @@ func (m *model) facts() facts {
 	byID := map[int64]*ProducerState{}
 	for _, b := range m.batches {
 		if n := len(f.epochs); b.LeaderEpoch() >= 0 && (n == 0 || f.epochs[n-1].Epoch < b.LeaderEpoch()) {
-			f.epochs = append(f.epochs, EpochStart{b.LeaderEpoch(), b.BaseOffset()})
+			f.epochs = append(f.epochs, EpochStart{Epoch: b.LeaderEpoch(), StartOffset: b.BaseOffset()})
 		}
 		id := b.ProducerID()
 		if id < 0 {

@@ -165,7 +165,7 @@ func TestLogIsSetAsideOnAFullDisk(t *testing.T) {
 func FuzzSavedOffsets(f *testing.F) {
 	f.Add(savedOffsets{boundary{1, -1}, boundary{5, 2}}.format())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		o, epochs := parseSavedOffsets(data), epochCache{entries: []EpochStart{{0, 0}, {2, 4}}}
+		o, epochs := parseSavedOffsets(data), epochCache{entries: []EpochStart{{}, {Epoch: 2, StartOffset: 4}}}
 		if again := parseSavedOffsets(o.format()); again != o {
 			t.Fatalf("%v became %v", o, again)
 		}

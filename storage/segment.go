@@ -252,7 +252,7 @@ func (s *segment) noteAppended(b protocol.Batch, pos int64, intervalBytes int32)
 		s.firstBatchTs = b.MaxTimestamp()
 	}
 	if s.sinceIndex > int64(intervalBytes) {
-		s.offsets.Append(index.Entry{last - s.base, pos})
+		s.offsets.Append(index.Entry{Rel: last - s.base, Value: pos})
 		s.finishTimes()
 		s.sinceIndex = 0
 	}
@@ -342,7 +342,7 @@ func (s *segment) copyIndexes(from *segment) error {
 // finishTimes makes the time index end with the segment's greatest timestamp so far.
 func (s *segment) finishTimes() {
 	if ts, off, ok := s.maxTs.get(); ok {
-		s.times.Append(index.Entry{off - s.base, ts})
+		s.times.Append(index.Entry{Rel: off - s.base, Value: ts})
 	}
 }
 

@@ -50,18 +50,18 @@ func TestStampOfSeveralDirectories(t *testing.T) {
 		}
 		stamp(m, 5)
 	})
-	expect("the same disks", Stamp{5, 50}, "/a", "/b")
-	expect("an added empty disk", Stamp{5, 50}, "/c", "/a", "/b")
+	expect("the same disks", Stamp{BrokerEpoch: 5, MetadataWrite: 50}, "/a", "/b")
+	expect("an added empty disk", Stamp{BrokerEpoch: 5, MetadataWrite: 50}, "/c", "/a", "/b")
 	must(t, logdir.Format(files, "/d", logdir.Identity{ClusterID: "stamps", NodeID: 1}))
-	expect("an added formatted disk", Stamp{5, 50}, "/a", "/b", "/d")
+	expect("an added formatted disk", Stamp{BrokerEpoch: 5, MetadataWrite: 50}, "/a", "/b", "/d")
 	withStampedDirs(t, files, []string{"/a"}, func(m *Manager) { stamp(m, 7) })
-	expect("a disk that missed a run", Stamp{5, 70}, "/a", "/b")
+	expect("a disk that missed a run", Stamp{BrokerEpoch: 5, MetadataWrite: 70}, "/a", "/b")
 	withStampedDirs(t, files, []string{"/a", "/b"}, func(m *Manager) { stamp(m, 2) })
-	expect("a lower epoch from another metadata store", Stamp{2, 70}, "/a", "/b")
+	expect("a lower epoch from another metadata store", Stamp{BrokerEpoch: 2, MetadataWrite: 70}, "/a", "/b")
 	if err := files.Remove(path.Join("/b", format.StampFile)); err != nil {
 		t.Fatal(err)
 	}
-	expect("a removed stamp", Stamp{0, 70}, "/a", "/b")
+	expect("a removed stamp", Stamp{BrokerEpoch: 0, MetadataWrite: 70}, "/a", "/b")
 }
 
 func TestStampHoldsOnlyForTheLogsThatItsDirectoryHad(t *testing.T) {

@@ -166,7 +166,7 @@ const damagedSuffix = ".damaged"
 // copyPartial copies the bytes that the partly truncated segment loses to a stray log.
 func (l *Log) copyPartial(stray string, tail removedTail) error {
 	s := tail.partial
-	rest := logfile.IntactRest{tail.pos, s.size.Load(), tail.from}
+	rest := logfile.IntactRest{Pos: tail.pos, Limit: s.size.Load(), Offset: tail.from}
 	if tail.damaged {
 		h, err := s.borrow()
 		if err != nil {

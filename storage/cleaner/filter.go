@@ -28,7 +28,7 @@ import (
 //
 // In a log that follows the rules of internal/compaction, three rules differ from Kafka's, so that replicas agree:
 //
-//   - Tombstones and markers stay until delete.retention.ms after all replicas have compacted past them. The log's cleanerNotes have
+//   - Tombstones and markers stay until delete.retention.ms after all replicas have compacted past them. The log's Notes have
 //     that time, so batches get no horizon, and a horizon that they have does not count.
 //   - Data batches lose their transactional flag. A replica may copy such a batch from one leader, and then follow another
 //     leader that has removed the batch and its commit marker. Every marker then looks like that of an empty transaction, so a

@@ -30,7 +30,7 @@ type Env struct {
 
 // Result is what was done.
 type Result struct {
-	From, End              int64 // of the dirty part; everything below end is clean
+	From, End              int64 // of the dirty part; everything below End is clean
 	RecordsRead, Kept      int64
 	BytesRead, BytesKept   int64
 	Unreadable             int64 // batches

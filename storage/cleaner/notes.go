@@ -16,7 +16,7 @@ type Notes struct {
 	// Waiting are the tombstones and markers that a later clean can remove. They count as clean bytes, so without this note they would
 	// delay each clean more than the last.
 	Waiting []WaitingRun `json:"waiting,omitempty"`
-	// CopiedBasis is the last basis that a follower with records has taken from its leader; see planCopiedRecords.
+	// CopiedBasis is the last basis that a follower with records has taken from its leader.
 	CopiedBasis int64 `json:"copiedBasis,omitempty"`
 	// EarlierCleans are the clean offsets before the last two cleans, the oldest first.
 	EarlierCleans [2]int64 `json:"earlierCleans,omitzero"`

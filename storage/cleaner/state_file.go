@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/format"
 )
 
-// This file stores a log's state under the rules of internal/compaction, with its cleanerNotes. The file is first written when the state
+// This file stores a log's state under the rules of internal/compaction, with its Notes. The file is first written when the state
 // has more than a foreign offset, or when a search has lowered that offset. Nothing is known about the gaps of a log that is loaded
 // without the file.
 

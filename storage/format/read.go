@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// SmallFileLimit is the limit of readFile for all files but producer snapshots and indexes.
+// SmallFileLimit is the limit of ReadFile for all files but producer snapshots and indexes.
 const SmallFileLimit = 64 << 20
 
 // ReadFile reads a file whole. The limit guards against a file that is not what it should be.

@@ -52,7 +52,7 @@ func (t *Aborted) Replace(entries []AbortedTxn) {
 	t.mu.Unlock()
 }
 
-// ReplaceUnloaded is replace for a rebuild. If another rebuild was faster, appends may have added entries since.
+// ReplaceUnloaded is Replace for a rebuild. If another rebuild was faster, appends may have added entries since.
 func (t *Aborted) ReplaceUnloaded(entries []AbortedTxn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -203,7 +203,7 @@ func ParseAborted(name string, data []byte) ([]AbortedTxn, error) {
 	return entries, nil
 }
 
-// ReplaceFile is write for entries that were rebuilt. The file changes atomically.
+// ReplaceFile is Write for entries that were rebuilt. The file changes atomically.
 func (t *Aborted) ReplaceFile() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -21,7 +21,7 @@ func (ix *Index) open() (vfs.File, error) {
 	return f, err
 }
 
-// acquire returns the file for a search in the given version of the index. The file stays open until closeFile.
+// acquire returns the file for a search in the given version of the index. The file stays open until CloseFile.
 func (ix *Index) acquire(version int) (*logfile.Handle, error) {
 	ix.mu.RLock()
 	h := ix.file
@@ -246,7 +246,7 @@ func (ix *Index) noteWritten(version, end int) {
 	ix.Spill(ix.env.KeptEntries)
 }
 
-// ReplaceFile is write for entries that were rebuilt. The file changes atomically.
+// ReplaceFile is Write for entries that were rebuilt. The file changes atomically.
 func (ix *Index) ReplaceFile() error {
 	st := ix.state()
 	if !st.loaded || st.spilled > 0 { // only the transaction index was rebuilt

@@ -9,23 +9,23 @@ import (
 	"github.com/gregor-broker/gregor/storage/vfs"
 )
 
-// column is what an index is searched by.
-type column bool
+// Column is what an index is searched by.
+type Column bool
 
 const (
-	ByOffset column = false
-	ByValue  column = true
+	ByOffset Column = false
+	ByValue  Column = true
 )
 
-func (c column) of(e Entry) int64 {
+func (c Column) of(e Entry) int64 {
 	if c == ByValue {
 		return e.Value
 	}
 	return e.Rel
 }
 
-// place is where a key falls in an index.
-type place struct {
+// Place is where a key falls in an index.
+type Place struct {
 	// Count is the number of entries whose key is not greater, and floor is the last of them. next follows floor. Both may be NoEntry.
 	Count       int
 	Floor, Next Entry
@@ -33,7 +33,7 @@ type place struct {
 
 // Search finds the place of a key in a loaded index. Entries that are out of order are a *CorruptError. An entry that is in order can
 // still be wrong, so callers compare the entry with the log.
-func (ix *Index) Search(by column, key int64) (at place, err error) {
+func (ix *Index) Search(by Column, key int64) (at Place, err error) {
 	if at, found := ix.searchMemory(ix.state(), by, key); found {
 		return at, nil
 	}
@@ -48,15 +48,15 @@ func (ix *Index) Search(by column, key int64) (at place, err error) {
 }
 
 // searchMemory reports false if the key lies among the spilled entries. at.next is then the first entry in memory.
-func (ix *Index) searchMemory(st indexState, by column, key int64) (at place, found bool) {
-	at = place{Floor: NoEntry, Next: NoEntry}
+func (ix *Index) searchMemory(st indexState, by Column, key int64) (at Place, found bool) {
+	at = Place{Floor: NoEntry, Next: NoEntry}
 	n := ix.narrow(&at, st.buf, st.spilled/ix.entrySize, by, key)
 	return at, n > 0 || st.spilled == 0
 }
 
 // narrow updates a place with a run of entries, the first of which has the number first. It returns how many of them are not greater
 // than the key.
-func (ix *Index) narrow(at *place, entries []byte, first int, by column, key int64) int {
+func (ix *Index) narrow(at *Place, entries []byte, first int, by Column, key int64) int {
 	count := len(entries) / ix.entrySize
 	n := sort.Search(count, func(i int) bool { return by.of(ix.entryAt(entries, i)) > key })
 	if n > 0 {
@@ -71,17 +71,17 @@ func (ix *Index) narrow(at *place, entries []byte, first int, by column, key int
 // interpolations is the number of reads after which searchFile stops guessing and bisects.
 const interpolations = 4
 
-// longestBlock bounds the bytes of Env.blockEntries.
+// longestBlock bounds the bytes of Env.BlockEntries.
 const longestBlock = 2 << 10
 
 var blocks = sync.Pool{New: func() any { return new([longestBlock]byte) }}
 
 // searchFile searches the spilled entries, one block for each read. Keys grow about evenly in most segments, so it guesses the block
 // by interpolation. That takes one to three reads whatever the segment's size, which matters most when the file is not cached.
-func (ix *Index) searchFile(f vfs.File, st indexState, by column, key int64) (place, error) {
+func (ix *Index) searchFile(f vfs.File, st indexState, by Column, key int64) (Place, error) {
 	buf := blocks.Get().(*[longestBlock]byte)
 	defer blocks.Put(buf)
-	at, end := place{Floor: NoEntry, Next: ix.entryAt(st.buf, 0)}, st.spilled/ix.entrySize
+	at, end := Place{Floor: NoEntry, Next: ix.entryAt(st.buf, 0)}, st.spilled/ix.entrySize
 	for reads := 0; at.Count < end; reads++ { // the entries from at.count to end are unknown
 		share, low := 0.5, float64(by.of(at.Floor))
 		switch {
@@ -108,7 +108,7 @@ func (ix *Index) searchFile(f vfs.File, st indexState, by column, key int64) (pl
 
 // Estimate is the floor of a search in an offset index, without file access. It interpolates among the spilled entries, and returns
 // the segment's start for an index that is not loaded.
-func (ix *Index) Estimate(by column, key int64) Entry {
+func (ix *Index) Estimate(by Column, key int64) Entry {
 	at, found := ix.searchMemory(ix.state(), by, key)
 	switch {
 	case at.Count > 0:

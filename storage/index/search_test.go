@@ -31,11 +31,11 @@ func TestSearchInFileFindsEveryKey(t *testing.T) {
 		}
 		count := len(entries) - 1
 		entries = append(entries, NoEntry)
-		for _, by := range []column{ByOffset, ByValue} {
+		for _, by := range []Column{ByOffset, ByValue} {
 			for _, e := range entries {
 				for _, key := range []int64{by.of(e) - 1, by.of(e), math.MaxInt64} {
 					n := sort.Search(count, func(i int) bool { return by.of(entries[i+1]) > key })
-					if got, err := ix.Search(by, key); err != nil || got != (place{n, entries[n], entries[n+1]}) {
+					if got, err := ix.Search(by, key); err != nil || got != (Place{n, entries[n], entries[n+1]}) {
 						t.Fatalf("seed %d, key %d: %+v, %v, want %d entries up to %v", seed, key, got, err, n, entries[n])
 					}
 				}

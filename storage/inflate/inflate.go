@@ -93,7 +93,7 @@ func streamInTurn(turns chan struct{}, b protocol.Batch, limit int, visit func(*
 	return visit(s)
 }
 
-// Records unpacks the records of a batch, until done, and makes sure that all of them can be read.
+// Records unpacks the records of a batch, until Done, and makes sure that all of them can be read.
 func (in *Inflater) Records(b protocol.Batch) (Payload, error) {
 	if b.Count() == 0 {
 		return Payload{}, nil // cleaned before
@@ -123,7 +123,7 @@ func IsUnreadable(err error) bool {
 // scratchSlack is what a codec wants beyond the limit to see that a batch is not larger.
 const scratchSlack = 1 << 20
 
-// Payload is what a batch decompressed to, until done.
+// Payload is what a batch decompressed to, until Done.
 type Payload struct {
 	Plain   []byte
 	buf     *[]byte // of the pool, for a small batch that is compressed
@@ -175,7 +175,7 @@ func streamsBeyond(b protocol.Batch, limit int) bool {
 	return errors.Is(s.Err(), protocol.ErrTooLarge)
 }
 
-// Buffer returns an empty buffer for n bytes, which lives until done.
+// Buffer returns an empty buffer for n bytes, which lives until Done.
 func (p *Payload) Buffer(n int) ([]byte, error) {
 	if p.scratch == nil || n == 0 {
 		return make([]byte, 0, n), nil
@@ -194,7 +194,7 @@ func errScratch(err error) error {
 	return fmt.Errorf("storage: %w: %w: %w", kerr.UnknownServerError, ErrNoMemory, err)
 }
 
-// Done gives back what payload took. Nothing may alias it any more.
+// Done gives back what Decompress took. Nothing may alias it any more.
 func (in *Inflater) Done(p *Payload) {
 	switch {
 	case p.scratch != nil:
@@ -215,7 +215,7 @@ func (in *Inflater) Done(p *Payload) {
 	}
 }
 
-// BeginInspection comes before payload if the caller may keep the payload for long. If it has to wait, it does so within idle.
+// BeginInspection comes before Decompress if the caller may keep the payload for long. If it has to wait, it does so within idle.
 func (in *Inflater) BeginInspection(idle func(wait func())) {
 	select {
 	case in.inspected <- struct{}{}:

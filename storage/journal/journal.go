@@ -82,7 +82,7 @@ type Journal struct {
 	writing        sync.Mutex
 	current, other *journalFile
 	generation     uint64
-	// erasedGeneration is the generation after the last call of erase.
+	// erasedGeneration is the generation after the last call of Erase.
 	erasedGeneration uint64
 	// announced says that the checkpoint has the mark, and that the previous release would not start.
 	announced bool

@@ -20,6 +20,7 @@ To go back to 0.9.0, stop the broker cleanly, or run "gregor journal replay FILE
 
 func rollbackGuard(dir string) string { return path.Join(dir, formerFiles[0]) }
 
+// KeepPreviousReleaseOut durably makes that directory.
 func KeepPreviousReleaseOut(files vfs.FS, dir string) error {
 	if err := files.MkdirAll(rollbackGuard(dir)); err != nil {
 		return err

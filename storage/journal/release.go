@@ -18,7 +18,7 @@ const (
 	hurriedSyncsAtOnce = 32
 )
 
-// EraseInterval is the period of journal.erase.
+// EraseInterval is the period of Journal.Erase.
 const EraseInterval = time.Minute
 
 // leaveFullFile goes on with the other file, if that has been released. Under writing.
@@ -41,7 +41,7 @@ func (j *Journal) switchFiles() {
 }
 
 // release syncs the logs of a file in their segments, takes the file out of use, and erases it from a position on. If that finds no space
-// or no descriptor, the next call of erase tries again.
+// or no descriptor, the next call of Erase tries again.
 func (j *Journal) release(f *journalFile, eraseFrom int64) {
 	j.mu.Lock()
 	logs := slices.Collect(maps.Values(f.logs))
@@ -141,7 +141,7 @@ func (j *Journal) Retire(ctx context.Context) error {
 	})
 }
 
-// Remove is retire without keeping the files.
+// Remove is Retire without keeping the files.
 func (j *Journal) Remove() error {
 	return j.end(func(f *journalFile) error { return f.remove(j.opts.Dir.FS) })
 }

@@ -74,7 +74,7 @@ func (s *StartNotes) Open(cleanShutdown bool) (slots []format.StartNote, err err
 	return format.ParseStartNotes(data), err
 }
 
-// Resume takes over the slots that open has returned. A note that its log did not accept is erased durably, because the log
+// Resume takes over the slots that Open has returned. A note that its log did not accept is erased durably, because the log
 // may grow to match it. unmounted says that the directory has logs whose topic ids cannot be read.
 func (s *StartNotes) Resume(slots []format.StartNote, loaded map[format.LogID]NotedLog, unmounted bool) {
 	s.mu.Lock()
@@ -133,7 +133,7 @@ func (s *StartNotes) Has(key format.LogID, l NotedLog, start int64) bool {
 	return slot.log == l && slot.start >= start
 }
 
-// Lower durably erases the note of a log if that is above off. It counts as a call of sync.
+// Lower durably erases the note of a log if that is above off. It counts as a call of Sync.
 func (s *StartNotes) Lower(key format.LogID, off int64) (err error) {
 	s.mu.Lock()
 	above := s.used[key].start > off

@@ -13,8 +13,8 @@ import (
 
 // This file finds the damage in a segment, and the whole batches behind it. A doubtful batch counts only if the bytes after it continue it.
 
-// damageJudge decides where recovery cuts a segment.
-type damageJudge struct {
+// DamageJudge decides where recovery cuts a segment.
+type DamageJudge struct {
 	file       vfs.File
 	headers    *HeaderReader
 	base, size int64
@@ -26,17 +26,17 @@ type damageJudge struct {
 	chained bool
 }
 
-// NewDamageJudge returns a judge for the segment with a base offset. free ends its use.
-func NewDamageJudge(file vfs.File, size, base, nextBase int64, durable bool) *damageJudge {
-	return &damageJudge{file: file, headers: NewHeaderReader(file, size), base: base, size: size, nextBase: nextBase, durable: durable}
+// NewDamageJudge returns a judge for the segment with a base offset. Free ends its use.
+func NewDamageJudge(file vfs.File, size, base, nextBase int64, durable bool) *DamageJudge {
+	return &DamageJudge{file: file, headers: NewHeaderReader(file, size), base: base, size: size, nextBase: nextBase, durable: durable}
 }
 
-func (d *damageJudge) Free() { d.headers.Free() }
+func (d *DamageJudge) Free() { d.headers.Free() }
 
 // Judge says why the log must end before the batch at pos, or "". end is the offset after the batch before. A batch is rotten if its CRC has
 // become wrong after it was durable. It stays, as it would without a recovery, unless the segment is cut further on: the segment would then be
 // the active one, and the next crash would cut it at this batch.
-func (d *damageJudge) Judge(b protocol.Batch, pos, end int64) (reason string, rotten bool, err error) {
+func (d *DamageJudge) Judge(b protocol.Batch, pos, end int64) (reason string, rotten bool, err error) {
 	if reason := WhyBroken(b, d.base, end); reason != "" {
 		return reason, false, nil
 	}
@@ -70,7 +70,7 @@ func (d *damageJudge) Judge(b protocol.Batch, pos, end int64) (reason string, ro
 
 // wholeBatchWithin returns the batch at pos if it is whole and its base offset is from first to last, and otherwise nil. Bytes that only
 // look like a header must not cost the log the batch before them.
-func (d *damageJudge) wholeBatchWithin(pos, first, last int64) (protocol.Batch, error) {
+func (d *DamageJudge) wholeBatchWithin(pos, first, last int64) (protocol.Batch, error) {
 	header, _, err := d.headers.Header(pos)
 	if err != nil || header.BaseOffset() < first || header.BaseOffset() > last {
 		return nil, OnlyIOError(err)

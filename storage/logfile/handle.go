@@ -26,7 +26,7 @@ type Handle struct {
 	syncErr error
 }
 
-// Retain counts one more user, who must call release.
+// Retain counts one more user, who must call Release.
 func (h *Handle) Retain() { h.refs.Add(1) }
 
 // Release lets go once. Closing reports no error worth having: what had to be durable was synced before.

@@ -25,7 +25,7 @@ type HeaderReader struct {
 
 var headerReaders = sync.Pool{New: func() any { return new(HeaderReader) }}
 
-// NewHeaderReader returns a reader of the batches below limit; free gives it back.
+// NewHeaderReader returns a reader of the batches below limit; Free gives it back.
 func NewHeaderReader(file vfs.File, limit int64) *HeaderReader {
 	r := headerReaders.Get().(*HeaderReader)
 	r.File, r.Limit, r.window, r.at, r.have = file, limit, HeaderWindow, 0, 0
@@ -62,7 +62,7 @@ func (r *HeaderReader) Header(pos int64) (protocol.Batch, int64, error) {
 	return b, size, nil
 }
 
-// StoredHeader is header for a limit at which a batch ends. It returns io.EOF only there, because a batch that reaches beyond that limit
+// StoredHeader is Header for a limit at which a batch ends. It returns io.EOF only there, because a batch that reaches beyond that limit
 // has a damaged length.
 func (r *HeaderReader) StoredHeader(pos int64) (protocol.Batch, int64, error) {
 	b, size, err := r.Header(pos)

@@ -106,7 +106,7 @@ func (ps *State) Restore(name string, data []byte) error {
 	return nil
 }
 
-// RestoreKeepingGuards is restore for a log that has had no marker since it gave out its guards, whose writes may be waiting for the
+// RestoreKeepingGuards is Restore for a log that has had no marker since it gave out its guards, whose writes may be waiting for the
 // coordinator.
 func (ps *State) RestoreKeepingGuards(name string, data []byte) error {
 	unverified := maps.Clone(ps.unverified)

@@ -28,7 +28,7 @@ func (e *noSpaceError) Unwrap() error { return e.error }
 // Lacking says that an operation has found no space, and can be repeated later.
 func Lacking(err error) bool { return Cause(err) != nil }
 
-// Cause returns the file system's own error if lacksSpace is true, and otherwise nil.
+// Cause returns the file system's own error if Lacking is true, and otherwise nil.
 func Cause(err error) error {
 	if e, ok := errors.AsType[*noSpaceError](err); ok {
 		return e.error
@@ -36,7 +36,7 @@ func Cause(err error) error {
 	return nil
 }
 
-// AsLacking returns an error for which lacksSpace is true.
+// AsLacking returns an error for which Lacking is true.
 func AsLacking(cause error) error { return &noSpaceError{cause} }
 
 // of returns the innermost log directory that has a name, or nil.

@@ -17,9 +17,22 @@ func (a *Admin) SampleKeys(ctx context.Context, topic kadm.TopicDetail) (*record
 	if len(topic.Partitions) == 1 {
 		return records.SampleOfNewTopic(1), nil
 	}
-	spans, unknown := a.Spans(ctx, PartitionsOf(topic))
+	var unknown error
 	source := records.KeySource{
-		Partitions: int32(len(topic.Partitions)), Logs: map[int32]records.Span{},
+		Partitions: int32(len(topic.Partitions)),
+		Logs: func(ids []int32) map[int32]records.Span {
+			asked := make([]TopicPartition, len(ids))
+			for i, id := range ids {
+				asked[i] = TopicPartition{Topic: topic.Topic, Partition: id}
+			}
+			spans, err := a.Spans(ctx, asked)
+			unknown = cmp.Or(unknown, err)
+			logs := make(map[int32]records.Span, len(spans))
+			for tp, span := range spans {
+				logs[tp.Partition] = span
+			}
+			return logs
+		},
 		Each: func(ids []int32, read func(int, int32)) { overlap.Limited(records.SampledPartitions, ids, read) },
 		Fetch: func(partition int32, offset int64) ([]byte, error) {
 			response, err := a.FetchOne(ctx, topic, partition, offset, records.SampledFetch)
@@ -28,9 +41,6 @@ func (a *Admin) SampleKeys(ctx context.Context, topic kadm.TopicDetail) (*record
 			}
 			return response.RecordBatches, Refusal(response.ErrorCode, nil)
 		},
-	}
-	for tp, span := range spans {
-		source.Logs[tp.Partition] = span
 	}
 	sample, err := records.SampleKeys(source)
 	return sample, cmp.Or(unknown, err, a.Incomplete())

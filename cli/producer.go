@@ -31,6 +31,8 @@ type Producer struct {
 	timeout   time.Duration
 	// settings are empty if they are unknown.
 	settings TopicSettings
+	// partitions is 0 if it is unknown.
+	partitions int32
 	// mayNotRead says that the broker would deny a fetch.
 	mayNotRead bool
 	// unfinished counts the records whose callback has not returned, and finished signals that the count has reached 0. The client's
@@ -89,6 +91,7 @@ func (p *Producer) readSettings(ctx context.Context) {
 	if err != nil || len(resp.Topics) != 1 {
 		return
 	}
+	p.partitions = int32(len(resp.Topics[0].Partitions))
 	denies := func(operation kmsg.ACLOperation) bool {
 		return resp.Topics[0].ErrorCode == 0 && resp.Topics[0].AuthorizedOperations&(1<<operation) == 0
 	}
@@ -129,6 +132,9 @@ func (p *Producer) MayRead(ctx context.Context) bool {
 
 // Partitions counts the topic's partitions. It creates the topic where the first record would, and waits for it until ctx ends.
 func (p *Producer) Partitions(ctx context.Context) (int32, error) {
+	if p.sized.Do(func() { p.readSettings(ctx) }); p.partitions > 0 {
+		return p.partitions, nil
+	}
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}, true
 	for {

@@ -31,17 +31,19 @@ func (v *visit) partitionFor(t *metadata.Topic, key []byte) (_ int32, err error)
 func (v *visit) sampleKeys(t *metadata.Topic) *records.KeySample {
 	s := v.open(scanPlan{partitions: partitionsOf(t)})
 	s.until = v.site.o.Now().Add(brokerTimeout / 2) // the write needs time too
+	logs := map[int32]span{}
+	for _, stream := range s.streams {
+		if !stream.lacksOffsets {
+			logs[stream.ID] = span{Start: stream.start, End: stream.end}
+		}
+	}
 	source := records.KeySource{
-		Partitions: int32(len(t.Partitions)), Logs: map[int32]span{},
-		Each: func(ids []int32, read func(int, int32)) { overlap.Limited(readers, ids, read) },
+		Partitions: int32(len(t.Partitions)),
+		Logs:       func([]int32) map[int32]span { return logs },
+		Each:       func(ids []int32, read func(int, int32)) { overlap.Limited(readers, ids, read) },
 		Fetch: func(id int32, offset int64) ([]byte, error) {
 			return s.fetch(partition{t.Name, id}, offset, s.streams[id].end, records.SampledFetch, new([]byte))
 		},
-	}
-	for _, stream := range s.streams {
-		if !stream.lacksOffsets {
-			source.Logs[stream.ID] = span{Start: stream.start, End: stream.end}
-		}
 	}
 	sample, _ := records.SampleKeys(source) // the sample knows that it is incomplete
 	return sample

@@ -86,13 +86,17 @@ func TestImportShowsItsHashWhateverTheCounts(t *testing.T) {
 
 // sourceOf serves one batch for each fetch. A log has a key for each offset, and "" for a gap.
 func sourceOf(logs ...[]string) KeySource {
-	source := KeySource{Partitions: int32(len(logs)), Logs: map[int32]Span{}, Each: func(ids []int32, read func(int, int32)) {
+	source := KeySource{Partitions: int32(len(logs)), Each: func(ids []int32, read func(int, int32)) {
 		for i, id := range ids {
 			read(i, id)
 		}
 	}}
-	for id, log := range logs {
-		source.Logs[int32(id)] = Span{End: int64(len(log))}
+	source.Logs = func(ids []int32) map[int32]Span {
+		spans := map[int32]Span{}
+		for _, id := range ids {
+			spans[id] = Span{End: int64(len(logs[id]))}
+		}
+		return spans
 	}
 	source.Fetch = func(id int32, offset int64) ([]byte, error) {
 		for ; offset < int64(len(logs[id])); offset++ {
@@ -125,10 +129,24 @@ func TestSampleHasTheNewestKeys(t *testing.T) {
 	check("before a gap", sourceOf(slices.Concat(logs[0][len(logs[0])-30:], gap), gap), sarama, nil)
 
 	source := sourceOf(logs...)
-	delete(source.Logs, 0)
+	source.Logs = func([]int32) map[int32]Span { return map[int32]Span{1: {End: int64(len(logs[1]))}} }
 	check("with one leader", source, sarama, nil)
 	source.Fetch = func(int32, int64) ([]byte, error) { return nil, errors.New("no leader") }
 	check("without a leader", source, nil, ErrKeysUnread)
+}
+
+func TestSampleAsksForManyPartitionsOnlyIfFewHaveRecords(t *testing.T) {
+	for keys, want := range map[int]int{10: 1000, 20_000: SampledPartitions} {
+		logs, asked := make([][]string, 1000), 0
+		placed(librdkafka, keys, 1000, func(key []byte, partition int32) { logs[partition] = append(logs[partition], string(key)) })
+		source := sourceOf(logs...)
+		spans := source.Logs
+		source.Logs = func(ids []int32) map[int32]Span { asked += len(ids); return spans(ids) }
+		sample, err := SampleKeys(source)
+		if got, _ := sample.Partitioner(); got != librdkafka || asked != want || err != nil {
+			t.Errorf("%d keys: %v after the offsets of %d partitions, %v", keys, got, asked, err)
+		}
+	}
 }
 
 func FuzzSampleKeys(f *testing.F) {

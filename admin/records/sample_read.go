@@ -24,8 +24,8 @@ const (
 // KeySource is a topic as SampleKeys reads it.
 type KeySource struct {
 	Partitions int32
-	// Logs lacks the partitions whose offsets are unknown.
-	Logs map[int32]Span
+	// Logs omits the partitions whose offsets are unknown.
+	Logs func(partitions []int32) map[int32]Span
 	// Fetch returns the batches from an offset on, with read_uncommitted. It returns none only if there are none.
 	Fetch func(partition int32, offset int64) ([]byte, error)
 	// Each calls read for each partition, and may do so concurrently.
@@ -34,23 +34,45 @@ type KeySource struct {
 
 // SampleKeys reads a topic's newest keys. With an error, the sample has the keys that could be read.
 func SampleKeys(topic KeySource) (*KeySample, error) {
-	filled := slices.DeleteFunc(slices.Sorted(maps.Keys(topic.Logs)), func(p int32) bool { return topic.Logs[p].Count() == 0 })
-	filled = filled[:min(len(filled), SampledPartitions)]
+	logs, knowsAll := topic.filledLogs()
+	filled := slices.Sorted(maps.Keys(logs))
 	keys, errs := make([][][]byte, len(filled)), make([]error, len(filled))
-	topic.Each(filled, func(i int, partition int32) { keys[i], errs[i] = topic.newestKeys(partition) })
+	topic.Each(filled, func(i int, partition int32) { keys[i], errs[i] = topic.newestKeys(partition, logs[partition]) })
 	s, err := SampleOfNewTopic(topic.Partitions), cmp.Or(errs...)
 	for i, partition := range filled {
 		for _, key := range keys[i] {
 			s.Add(key, partition)
 		}
 	}
-	s.complete = err == nil && len(topic.Logs) == int(topic.Partitions)
+	s.complete = err == nil && knowsAll
 	return s, err
 }
 
+// filledLogs returns the first partitions that have records. Most topics have some in each, so it asks for the others only if it must.
+func (t KeySource) filledLogs() (filled map[int32]Span, knowsAll bool) {
+	all := make([]int32, t.Partitions)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	filled, knowsAll = map[int32]Span{}, true
+	first := min(len(all), SampledPartitions)
+	for _, asked := range [][]int32{all[:first], all[first:]} {
+		if len(asked) == 0 || len(filled) == SampledPartitions {
+			break
+		}
+		logs := t.Logs(asked)
+		for _, id := range asked {
+			log, known := logs[id]
+			if knowsAll = knowsAll && known; log.Count() > 0 && len(filled) < SampledPartitions {
+				filled[id] = log
+			}
+		}
+	}
+	return filled, knowsAll
+}
+
 // newestKeys has an element for each record, also for one without a key.
-func (t KeySource) newestKeys(partition int32) ([][]byte, error) {
-	log := t.Logs[partition]
+func (t KeySource) newestKeys(partition int32, log Span) ([][]byte, error) {
 	tail := max(log.Start, log.End-sampledOffsets)
 	keys, err := t.keysIn(partition, tail, log.End)
 	if len(keys) == 0 && err == nil { // compaction or an undelete has left a gap at the end

@@ -470,6 +470,50 @@ func TestFailedCopySaysHowToContinue(t *testing.T) {
 	})
 }
 
+func TestCopyThatIsCutOffNamesWhatMayRepeat(t *testing.T) {
+	withFrontEnds(t, func(t *testing.T, f frontEnds) {
+		want := customers(20, "%s")
+		f.run(want, "produce orders")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		var says strings.Builder
+		s, ended := commandtest.Session(f.Machine), make(chan error)
+		s.Err = &says
+		go func() {
+			ended <- commandtest.Execute(ctx, s, "copy", "orders", "copied", "--rate", "1", "-b", f.Node(1).Addr(""))
+		}()
+		time.Sleep(5500 * time.Millisecond)
+		heal := f.Unplug(1)
+		time.Sleep(3 * time.Second)
+		interrupt()
+		err := <-ended
+		heal()
+		line := regexp.MustCompile(`(\d+) to (\d+) +(--append -p 0 --from (\d+))`).FindStringSubmatch(says.String())
+		if err == nil || line == nil || line[1] != line[4] || !strings.Contains(says.String(), line[1]+" records written") {
+			t.Fatalf("%v\n%s", err, &says)
+		}
+		f.run("", "copy orders copied "+line[3])
+		if got := f.run("", "consume copied"); !strings.HasSuffix(got, want[strings.Index(want, "customer"+line[1]):]) ||
+			!strings.HasPrefix(got, want[:strings.Index(want, "customer"+line[1])]) {
+			t.Errorf("the target has %q", got)
+		}
+	})
+}
+
+func TestReaderFailsIfItsTopicIsReplaced(t *testing.T) {
+	withFrontEnds(t, func(t *testing.T, f frontEnds) {
+		fill := func() { f.run(customers(30, "%s"+strings.Repeat("x", 100_000)), "produce orders -z none") }
+		fill()
+		slow, ended := f, make(chan string)
+		slow.bytesPerSecond = 200_000
+		go func() { ended <- slow.fails("", "consume orders --timeout 2m", "deleted while it was read") }()
+		time.Sleep(time.Second)
+		f.run("", "topic delete orders")
+		fill()
+		<-ended
+	})
+}
+
 func TestEmptyClientFileSelectsNoBroker(t *testing.T) {
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		s := commandtest.Session(f.Machine)

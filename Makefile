@@ -20,22 +20,17 @@ TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
 # With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps four
 # test binaries, and the tests of the clients beside them, within 6 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
-# These packages take longest, mostly by waiting. They start first, so that the other packages compile meanwhile.
-SLOWPKGS := ./metadata/etcdembed ./node ./tests/cluster ./metadata/etcdstore ./cli/short ./brokertest ./cmd/gregor ./storage
-# The simulator and the measurement of old logs take longer to compile than `make test` can afford.
-QUICKPKGS = $(shell $(GO) list ./... | grep -v /sim/internal/)
-CLUSTERPKGS = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKGS) | grep tests/clustertest | cut -d ' ' -f 1)
+# These packages take longest. They start first, so that the other packages compile meanwhile.
+SLOWPKGS := ./tests/cluster ./node ./cli/short ./cmd/gregor ./storage ./metadata/etcdembed ./brokertest
+# `make test` leaves these packages to `make test-full`. The simulator's packages take long to compile, and the tests of
+# etcdstore wait for an external etcd. The tests of etcdembed cover the same code.
+FULLONLY := /sim/internal/|/metadata/etcdstore$$
+QUICKPKGS = $(shell $(GO) list ./... | grep -E -v '$(FULLONLY)')
 TESTPKGS = $(if $(filter ./...,$(PKGS)),$(SLOWPKGS) $(if $(GREGOR_TEST_FULL),./...,$(QUICKPKGS)),$(PKGS))
 # Randomized tests play the same cases in each run, so that a change fails only for its own faults. 0 draws a new seed.
 export RAPID_SEED ?= 1
-# The commits whose stored data every later version opens.
-FORMAT1  := 5c97413
-FORMAT2  := 1623d9d
-FORMAT3  := 56b44b0
-FORMAT4  := 6dffaef0
-FORMAT5  := 9af01576
-FORMAT6  := 29d416c1
-FORMAT7  := 3bb86483
+# One commit for each stored format, from format 1 on. Every later version opens their data.
+FORMATS  := 5c97413,1623d9d,56b44b0,6dffaef0,9af01576,29d416c1,3bb86483
 # The linter's baseline in compat-tests and bench.
 RELEASE_0_7_0 := a73dbd51
 # The only release whose nodes share a cluster with this one.
@@ -71,7 +66,7 @@ LINTMEMORY := GOGC=400 GOMEMLIMIT=4GiB
 # The linter and its hundreds of modules live in a module of their own.
 LINT     := $(LINTMEMORY) $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
-.PHONY: run build size packages docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-repeat test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
+.PHONY: run build size packages docs docs-serve sdk sdk-build sdk-python sdk-node sdk-jvm sdk-spring dist dist-chart dist-sbom dist-images release release-check promise draft publish ci vulncheck race-short portable test test-full test-root test-long test-repeat test-broker test-clients test-bench test-sim model simulate sim-reach explore race lint lint-changed fmt fuzz bench compat containers chart k8s chaos failover days matrix connect twin up down clean
 
 ## run: build gregor and start it on port 9092 with its data in ./data
 run: build
@@ -115,7 +110,6 @@ sdk-python sdk-node sdk-jvm: sdk-%: sdk-build
 	sdk/$*/test.sh
 
 ## sdk-spring: the Spring project of sdk-jvm with Spring Boot 3 and 4, on gregor and on Apache Kafka
-.PHONY: sdk-spring
 sdk-spring: sdk-build
 	sdk/jvm/test.sh spring
 
@@ -134,7 +128,7 @@ dist-sbom:
 dist-images:
 	release/images.sh '$(RELEASE)' '$(IMAGE)'
 
-## release: build all files of a release in ./dist, then install and start them; publishes nothing, see CONTRIBUTING.md
+## release: build all files of a release in ./dist, then install and start them; publishes nothing, see design/releases.md
 release:
 	@for program in docker helm mvn npm python3; do command -v $$program > /dev/null || { echo "make release needs $$program"; exit 1; }; done
 	@docker info > /dev/null
@@ -195,12 +189,13 @@ endif
 test-long:
 	GREGOR_TEST_FULL=long $(MAKE) test-broker
 
-## test-repeat: each package with cluster tests REPEATS times, for tests that fail only now and then
+## test-repeat: all tests of `make test`, REPEATS times, for tests that fail only now and then
 test-repeat:
-	$(FEWER_COLLECTIONS) $(GO) test $(TESTFLAGS) -timeout 300m -count=$(REPEATS) $(CLUSTERPKGS)
+	for run in $$(seq $(REPEATS)); do $(MAKE) test TESTFLAGS='$(TESTFLAGS) -count=1' || exit 1; done
 
+# A property of rapid gets 100 cases in `make test-full`.
 test-broker:
-	@$(FEWER_COLLECTIONS) $(GO) test $(TESTFLAGS) $(TESTPKGS)
+	@$(FEWER_COLLECTIONS) $(if $(GREGOR_TEST_FULL),,RAPID_CHECKS=$(or $(RAPID_CHECKS),20)) $(GO) test $(TESTFLAGS) $(TESTPKGS)
 
 test-clients: build
 	$(MAKE) -C compat-tests test GO='$(GO)' GREGOR='$(CURDIR)/bin/gregor'
@@ -228,7 +223,7 @@ simulate:
 sim-reach:
 	$(GO) run ./sim -reach -seed 1 -count 200 -for 1h $(SIMFLAGS)
 
-## race: the same under the race detector, which needs a C compiler
+## race: the tests of test-broker under the race detector, which needs a C compiler
 race: export CGO_ENABLED := 1
 race:
 	$(GO) test -race -timeout 40m $(PKGS)
@@ -241,7 +236,7 @@ explore:
 race-short: export CGO_ENABLED := 1
 race-short:
 	$(FEWER_COLLECTIONS) $(GO) test -race -short -vet=off -timeout 20m -p 2 -skip '$(SWEEPS)' $(CONCURRENT)
-	$(FEWER_COLLECTIONS) $(GO) test -race -short -vet=off -timeout 20m $(BROKERFILES)
+	$(FEWER_COLLECTIONS) GREGOR_TEST_FULL=1 $(GO) test -race -short -vet=off -timeout 20m $(BROKERFILES)
 
 ## lint: golangci-lint with the rules of .golangci.yml, formatting and vet included
 lint:
@@ -275,7 +270,6 @@ fuzz:
 
 ## bench: measure gregor beside Apache Kafka and the machine's floor
 bench:
-	@test -d bench || { echo "bench/ does not exist in this tree"; exit 1; }
 	$(MAKE) -C bench bench
 
 # Each part runs whatever became of the one before.
@@ -288,7 +282,7 @@ compat: build
 	GOMEMLIMIT=512MiB $(GO) test ./cluster -count=1 -timeout 90m -long -apart || failed=1; \
 	$(GO) test ./cluster -count=1 -timeout 90m -long -broker kafka || failed=1; \
 	$(GO) test ./migration -count=1 -timeout 90m -kafka || failed=1; \
-	$(GO) test ./migration -count=1 -timeout 90m -kafka -run EarlierFormats -earlier $(FORMAT1),$(FORMAT2),$(FORMAT3),$(FORMAT4),$(FORMAT5),$(FORMAT6),$(FORMAT7) || failed=1; \
+	$(GO) test ./migration -count=1 -timeout 90m -kafka -run EarlierFormats -earlier $(FORMATS) || failed=1; \
 	$(GO) run ./chaos -export -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) run ./chaos -import -brokers 3 -for 2m -rate 4 || failed=1; \
 	$(GO) test ./follow -count=1 -timeout 90m -kafka || failed=1; \

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestBundlesAreStoredAtOnceWithinTheMemory(t *testing.T) {
@@ -86,6 +87,7 @@ func TestNoRestorePointNamesABundleWhoseUploadFailed(t *testing.T) {
 }
 
 func TestOnlyOldBacklogsAreLeftToTheCopier(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	const aboveAnObject = object.MaxBytes/1_000_000 + 1
 	inLab(t, func(t *testing.T, l *lab) {
 		l.megabytes(aboveAnObject)

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const labKeep = time.Hour
@@ -238,6 +239,7 @@ func (l *lab) keepForAnHour() {
 
 // The bucket has room for two restore points. Each case leaves the cleanup without a restore point that it could go by.
 func TestADeletedTopicLeavesAFullBucket(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	for _, takeOver := range []bool{false, true} {
 		inLab(t, func(t *testing.T, l *lab) {
 			l.keepForAnHour()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // bytesInFlight notes the most bytes that the downloads from a store have asked for at a time.
@@ -31,6 +32,7 @@ func (s *bytesInFlight) Get(ctx context.Context, name string, offset, length int
 }
 
 func TestDownloadsFollowTheMemoryLimit(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	inLab(t, func(t *testing.T, l *lab) {
 		l.point()
 		l.megabytes(36)

@@ -71,6 +71,7 @@ func (w *world) joinWithOddFile(odd func(*machine)) {
 }
 
 func TestAnUnlikeBrokerGetsNothingUnlessTheOperatorSaysSo(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for want, odd := range oddFiles {
 		inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
 			w.joinWithOddFile(odd)
@@ -398,6 +399,7 @@ func TestAFlappingBrokerDoesNotHoldBackTheHealingOfAnother(t *testing.T) {
 }
 
 func TestTheSlowerBrokerOfARackIsNotHealed(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		inWorld(t, 0, balance.ModeFull, func(t *testing.T, w *world) {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestMain finds what a broker left running after its test.
@@ -74,7 +75,7 @@ func TestWithOverridesKeys(t *testing.T) {
 // TestHundredsInParallel runs many brokers in one process at once: none starts
 // to stop before all of them have started.
 func TestHundredsInParallel(t *testing.T) {
-	brokers := 200
+	brokers := testutil.Size(20, 200)
 	if testing.Short() {
 		brokers = 20
 	}

@@ -1,19 +1,12 @@
 package metadata_test
 
-// The model is a breadth-first search through all states of one partition on three brokers. The
-// controller's decisions, the high watermark and who may join the ISR are the product's own
-// functions. The brokers, their disks and the judge of design/elections.md are the model's.
-//
-// It has up to three records, under stops, kills, lost tails, emptied and restored disks, lost and outdated log
-// directories, retention, reassignments, degraded replicas, restored metadata and changes of min.insync.replicas.
-//
-// Brokers see metadata at once, so there are no stale leaders or requests in flight:
-// replication.TestSimulation has those. States are told apart by 64-bit hashes.
-
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // mayHappen are the events of a scenario besides writes, fetches and changes of the ISR.
@@ -98,6 +91,9 @@ func TestModel(t *testing.T) {
 		{name: "durable", replicas: r2, records: 2, syncs: true, may: mayStop | mayKill | mayCutPower},
 		{name: "durable-rf3", replicas: r3, records: 1, syncs: true, crashes: 3, may: mayKill | mayCutPower},
 		{name: "durable-move", replicas: r1, moved: []int32{2}, records: 2, syncs: true, may: mayKill | mayCutPower},
+	}
+	if !testutil.Full() && !*largeModel {
+		scenarios = slices.DeleteFunc(scenarios, func(sc scenario) bool { return len(sc.replicas) > 2 })
 	}
 	if *largeModel {
 		const all = mayFail &^ mayExpire

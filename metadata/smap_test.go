@@ -3,6 +3,7 @@ package metadata_test
 import (
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -92,26 +93,27 @@ func TestOneChangeCostsLittle(t *testing.T) {
 	cost := func(topics int) (bytes int64) {
 		img := imageOf(t, topics)
 		var kept *metadata.Image
-		r := testing.Benchmark(func(b *testing.B) {
-			b.ReportAllocs()
-			for range b.N {
-				next, err := img.Apply([]metadata.Event{
-					{KV: partKV(newTestID(1<<20), 0, img.Revision+1)},
-					{KV: topicKV("topic-005000-x", newTestID(1<<20), 1, img.Revision+1)},
-				})
-				if err != nil {
-					b.Fatal(err)
-				}
-				if d := metadata.Diff(img, next); len(d.Topics) != 1 {
-					b.Fatalf("%+v", d)
-				}
-				kept = next
+		const changes = 100
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range changes {
+			next, err := img.Apply([]metadata.Event{
+				{KV: partKV(newTestID(1<<20), 0, img.Revision+1)},
+				{KV: topicKV("topic-005000-x", newTestID(1<<20), 1, img.Revision+1)},
+			})
+			if err != nil {
+				t.Fatal(err)
 			}
-		})
+			if d := metadata.Diff(img, next); len(d.Topics) != 1 {
+				t.Fatalf("%+v", d)
+			}
+			kept = next
+		}
+		runtime.ReadMemStats(&after)
 		if kept.TopicCount() != topics+1 {
 			t.Fatalf("%d topics", kept.TopicCount())
 		}
-		return r.AllocedBytesPerOp()
+		return int64(after.TotalAlloc-before.TotalAlloc) / changes
 	}
 	small, large := cost(100), cost(10000)
 	t.Logf("%d bytes among 100 topics, %d among 10,000", small, large)

@@ -268,6 +268,7 @@ func setClusterAction(t *testing.T, n *clustertest.Node, principal string, permi
 
 // There are no lists of revoked certificates, so a lost right is all that stops the holder of a stolen one.
 func TestConnectionToTheStoreEndsWithItsRight(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	a, dir := testutil.NewAuthority(t), t.TempDir()
 	c := newEtcdCluster(t, 1, withoutRights(t, a)...)
@@ -301,6 +302,7 @@ func TestConnectionToTheStoreEndsWithItsRight(t *testing.T) {
 
 // The controllers' name has the right at first. When it loses that, they go on by their keys.
 func TestControllersOutliveTheirEntry(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newEtcdCluster(t, 2, withoutRights(t, a)...)
@@ -317,6 +319,7 @@ func TestControllersOutliveTheirEntry(t *testing.T) {
 
 // The broker has the controller's key and needs no name, but keeps the name open, also when it is gone.
 func TestLogTellsWhileTheControllersNameAdmits(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	c := newEtcdCluster(t, 1, withoutRights(t, testutil.NewAuthority(t))...)
 	told := make(chan string, 100)
@@ -354,6 +357,7 @@ func TestLogTellsWhileTheControllersNameAdmits(t *testing.T) {
 
 // Java's clients log in again on the same connection, and give up if that is refused.
 func TestClientOfAControllerLogsInAgain(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	t.Parallel()
 	c := newEtcdCluster(t, 1, slices.Concat(clustertest.SecureBetweenNodes(t, testutil.NewAuthority(t), "SASL_PLAINTEXT"), []string{"connections.max.reauth.ms=60000"})...)
 	c.start("controller", 1)
@@ -378,6 +382,7 @@ func TestClientOfAControllerLogsInAgain(t *testing.T) {
 
 // The controller goes by the backup's entries during a restore, and by none while it loads the result.
 func TestBrokerWithAnEntryComesThroughARestore(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	a := testutil.NewAuthority(t)
 	c := newEtcdCluster(t, 1, withoutRights(t, a)...)
@@ -466,6 +471,7 @@ func TestClientIDMakesNoNode(t *testing.T) {
 
 // A cluster is secured with passwords before it gets an authorizer. Each node has a user of its own.
 func TestBrokersWithOwnUsersChangeTheirListener(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	c := newEtcdCluster(t, 1)
 	start := func(roles string, id int32, user, listener string) {
@@ -497,6 +503,7 @@ func withoutRights(t *testing.T, a *testutil.Authority) []string {
 }
 
 func TestOwnNameCountsOnlyWhereBrokersGoByIt(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	a, dir := testutil.NewAuthority(t), t.TempDir()
 	lines, sameName := withoutRights(t, a), a.Store(dir, "same.pem", pkix.Name{CommonName: "node"}, "127.0.0.1")

@@ -39,6 +39,7 @@ const etcdVersions = "GREGOR_TEST_ETCD"
 // TestExternalEtcdServers runs nodes on servers of etcd as others build them, with
 // TLS, certificates of clients, and credentials.
 func TestExternalEtcdServers(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	versions := []string{"here"} // the one that gregor embeds
 	if more := os.Getenv(etcdVersions); more != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/kraft"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // kafkaOf is the metadata of an Apache Kafka as a controller has it that got as far as end: one topic for each offset.
@@ -26,6 +27,7 @@ func kafkaOf(epoch int32, end int64) *kraft.State {
 // TestClusterTakesOverKafka: controllers that imported their metadata up to different places become one cluster, with what a
 // majority can have agreed on. The one that comes late has to do with that.
 func TestClusterTakesOverKafka(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	c := newEtcdCluster(t, 3)
 	id := node.NewClusterID()

@@ -62,6 +62,7 @@ func TestAddController(t *testing.T) {
 // TestClusterForms: three processes with Kafka's keys become one cluster, which
 // forgets nothing when one of them is down and when all restart.
 func TestClusterForms(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	c := newEtcdCluster(t, 3)
 	c.start(bothRoles, 3, 1, 2)

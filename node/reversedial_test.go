@@ -24,6 +24,7 @@ import (
 
 // The controller knows neither the name nor the certificate authority of the broker's listener.
 func TestSeparateControllerCallsASecuredBroker(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	const scramLogin = `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";`
 	for name, test := range map[string]struct {

@@ -123,6 +123,7 @@ func TestDynamicKeyWithAListenerInCapitalsIsRefused(t *testing.T) {
 // Kafka's controller asks for no certificate without ssl.client.auth, so its brokers are anonymous.
 // Ours does ask, and what a broker shows must not leave it with less.
 func TestUnaskedCertificateTakesNoRightAway(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	const anonymous = "super.users=User:ANONYMOUS"
 	for name, c := range map[string]struct {

@@ -234,6 +234,7 @@ func TestSharedEtcdThroughAnOutageAndARestore(t *testing.T) {
 }
 
 func TestBrokerStopsWhenSharedEtcdGoesBack(t *testing.T) {
+	testutil.OnlyInFull(t, waitsForEtcd)
 	t.Parallel()
 	for name, goBack := range map[string]func(e *sharedEtcd, snapshot string){
 		"restored without a bump": func(e *sharedEtcd, snapshot string) { e.restore(snapshot, 0) },
@@ -269,6 +270,7 @@ func TestBrokerStopsWhenSharedEtcdGoesBack(t *testing.T) {
 // The only write after the snapshot is a block of producer ids, and the broker is killed: its disk
 // is copied while it runs.
 func TestKilledBrokerRefusesEtcdWithoutItsProducerIDs(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	e := newSharedEtcd(t, 1)
 	c := e.brokers("broker.session.timeout.ms=60000")
@@ -285,6 +287,7 @@ func TestKilledBrokerRefusesEtcdWithoutItsProducerIDs(t *testing.T) {
 }
 
 func TestFullSharedEtcd(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	e := newSharedEtcd(t, 1)
 	c := e.brokers()

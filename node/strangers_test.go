@@ -106,7 +106,7 @@ func TestStrangerGetsNothingThatTheAuthorizerDenies(t *testing.T) {
 	trusting := authority.Client("")
 	trusting.ServerName = clustertest.IP(1)
 	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
-	for _, clients := range protocols {
+	for _, clients := range testutil.Size([]string{"SASL_SSL"}, protocols) {
 		for _, controller := range append([]string{unmapped}, protocols...) {
 			for _, a := range authorizations {
 				// etcd needs the real clock.

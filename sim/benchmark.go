@@ -44,7 +44,7 @@ func chooseFaults(names string) (chosen []overlay.Fault, err error) {
 // failsTest runs a unit test with the player's overlay, and with one planted fault or none.
 func (p player) failsTest(ctx context.Context, pkg, test, fault string) bool {
 	cmd := p.goCommand(ctx, "test", "-vet=off", "-count=1", "-run=^"+test+"$", pkg)
-	cmd.Env = append(cmd.Env, overlay.SwitchVariable+"="+fault)
+	cmd.Env = append(cmd.Env, overlay.SwitchVariable+"="+fault, "GREGOR_TEST_FULL=1")
 	out, err := cmd.Output()
 	return err != nil && strings.Contains(string(out), "--- FAIL: "+test)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // createGroups gives groups from g000 on an offset in the topic orders.
@@ -84,6 +85,7 @@ func TestRequestsDoNotGrowWithShareAndStreamsGroups(t *testing.T) {
 }
 
 func TestTimeoutIsForEachRequest(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	t.Parallel()
 	b := brokertest.Start(t)
 	b.CreateTopic("orders", 1)

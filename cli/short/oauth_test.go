@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const bearerModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
@@ -113,6 +114,7 @@ func TestARejectedTokenPointsToTheBrokersLog(t *testing.T) {
 }
 
 func TestOAuthConsumeOutlastsItsToken(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	t.Parallel()
 	b := startOAuthBroker(t, 3*time.Second)
 	result := make(chan string, 1)

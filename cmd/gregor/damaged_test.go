@@ -11,12 +11,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestDamagedMetadata: a start on metadata that is damaged or incomplete ends with a line
 // that names directory, file and cause, and changes nothing on the disk. One on a disk that
 // is full says so too.
 func TestDamagedMetadata(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	const member, db, log = "data/__gregor_metadata/member", "snap/db", "wal/0000000000000000-0000000000000000.wal"
 	args := []string{"--override", "listeners=PLAINTEXT://127.0.0.1:0", "--override", "http.address="}
 	overwrite := func(with string) func(string) error {

@@ -163,6 +163,7 @@ func TestDevContract(t *testing.T) {
 }
 
 func TestDevFiftyAtOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	dir := t.TempDir()
 	var all []*launched

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // clientOptions are those that the line of JSON calls for.
@@ -37,6 +39,7 @@ func (l *launched) clientOptions(user string) (opts []kgo.Opt) {
 }
 
 func TestDevSecured(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	for _, c := range []struct{ flags, protocol, host string }{
 		{"--tls --host localhost", "SSL", "localhost"},

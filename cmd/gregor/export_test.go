@@ -20,6 +20,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config/image"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // storedNode unpacks a released format beside its server.properties.
@@ -50,6 +51,7 @@ func fileSums(t *testing.T, dir string) map[string][sha256.Size]byte {
 
 // TestExportSurvivesKills kills the export in each of its phases. The import then stands in for Apache Kafka.
 func TestExportSurvivesKills(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	for _, archive := range []string{"testdata/format-1-killed.tar.gz", withJournal} {
 		t.Run(filepath.Base(archive), func(t *testing.T) { exportWithKills(t, storedNode(t, archive)) })

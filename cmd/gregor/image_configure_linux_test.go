@@ -14,6 +14,7 @@ import (
 )
 
 func TestConfigureRenewsItsFileAndKeepsTheUsersSecurity(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	const (
 		secured = "ssl.client.auth=required\n"

@@ -58,7 +58,7 @@ func TestLogsAreCutAtRandom(t *testing.T) {
 			t.Run(fmt.Sprintf("version %d, %s", version, name), func(t *testing.T) {
 				t.Parallel()
 				repairs := 0
-				for seed := range testutil.Cases(60, 3000) {
+				for seed := range testutil.Cases(20, 3000) {
 					c := newCuts(t, uint64(seed), version, f)
 					c.play()
 					repairs += c.repaired

@@ -57,6 +57,7 @@ func TestHistoryTakesNoQuota(t *testing.T) {
 // TestFull: a full database says so. It takes changes again after a restart with a
 // larger quota, and after something was deleted.
 func TestFull(t *testing.T) {
+	testutil.OnlyInFull(t, "fills the database of etcd")
 	dir := t.TempDir() + "/" + etcd.DirName
 	fill := func(s *Store, from string) int {
 		t.Helper()

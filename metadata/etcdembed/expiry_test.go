@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // leaseAt returns a member's copy of a lease; nil if it was revoked.
@@ -33,6 +34,7 @@ func leaseAt(t *testing.T, s *Store, id metadata.LeaseID) *lease.Lease {
 // TestDeposedLeaderRevokesNothing: a member reports a lease as expired and is a follower by the
 // time that it acts, as after a pause. That lease stays. One that nobody renews still ends.
 func TestDeposedLeaderRevokesNothing(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the elections and timeouts of several etcd members")
 	t.Parallel()
 	stores := openMembers(t, 3, 100*time.Millisecond, 2*time.Second)
 	woken := stores[slices.IndexFunc(stores, func(s *Store) bool { return s.server.Server.Leader() != s.server.Server.MemberID() })]

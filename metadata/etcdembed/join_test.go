@@ -53,6 +53,7 @@ func TestJoinWaitsForThoseBehind(t *testing.T) {
 // first members, waits, or is told that it lost what it had. A cluster that has worked
 // is never formed anew beside a member that knows it.
 func TestWhoFormsACluster(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the elections and timeouts of several etcd members")
 	const self = "127.0.0.1:1"
 	type others struct{ one, two string }
 	const forms, waits, joins, lost = "forms", "waits", "joins", "lost"

@@ -150,6 +150,7 @@ func TestAbandonedJoinMakesWay(t *testing.T) {
 }
 
 func TestTwoJoinAtOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the elections and timeouts of several etcd members")
 	t.Parallel()
 	q := &testQuorum{t: t}
 	first := q.open(q.member("1"))[0]
@@ -158,6 +159,7 @@ func TestTwoJoinAtOnce(t *testing.T) {
 }
 
 func TestAlarmOfAMemberThatIsDown(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the elections and timeouts of several etcd members")
 	t.Parallel()
 	q := &testQuorum{t: t}
 	first := q.open(q.member("1"))[0]

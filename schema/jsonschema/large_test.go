@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func joined(n int, each func(i int) string) string {
@@ -47,6 +49,7 @@ func nestedAlternatives(leaf string) string {
 
 // TestLargeSchemasCanGrow has pairs of which the second allows more than the first.
 func TestLargeSchemasCanGrow(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	chain := func(class, _ int) int { return class + 1 }
 	web := func(class, field int) int { return (class*7 + field*13 + 1) % 61 }
 	plainChain := func(leaf string) string {

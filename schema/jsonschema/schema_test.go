@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/schema/registry"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func ref(name, text string, refs ...registry.Reference) registry.Reference {
@@ -105,6 +106,7 @@ func TestErrorsNameThePlace(t *testing.T) {
 // TestIntricateSchemasAreRefused has alternatives that multiply: what cannot be judged in bounded
 // work is not compatible, and says why.
 func TestIntricateSchemasAreRefused(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	build := func(last string) string {
 		var b strings.Builder
 		b.WriteString(`{"$ref":"#/definitions/d0","definitions":{`)

@@ -14,11 +14,13 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/registry"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestLargeListIsSentInParts: the client gets the list that one response would have, and no message
 // between the brokers is much larger than a part.
 func TestLargeListIsSentInParts(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	const schemaBytes, subjects = 500 << 10, 12
 	s, img := newSession(t), ledBy(t, 2)
 	schema := schemaBody(registry.Avro, `{"type":"record","name":"R","doc":"`+strings.Repeat("x", schemaBytes)+`","fields":[]}`)

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/link/source"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
@@ -174,6 +175,7 @@ func forwardedWrite(client *transcript.Client, partition int32) string {
 }
 
 func TestOAuthForwardingNeedsTheSourcesGroups(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const claim = "sasl.oauthbearer.groups.claim.name="
 	issuer := startIssuer(t)
 	allow := topicRight(metadata.ACLWrite, "orders").of("Group:team", metadata.ACLAllow)

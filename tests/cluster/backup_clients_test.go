@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The versions of Fetch that these clients send.
@@ -90,6 +91,7 @@ func (c *backupCluster) wantByRecords(version int16, want []int64) {
 }
 
 func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	tiered := []string{"remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100"}
 	for name, s := range map[string]struct {
 		bringBack func(*backupCluster, string) *backupCluster

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // wantNewestEnd checks the end of the partition t-0 in the restore point that a restore would take now.
@@ -65,6 +66,7 @@ func TestARestoredClusterContinuesTheBackupWithoutTheSetting(t *testing.T) {
 }
 
 func TestAnotherBrokerReplacesACoordinatorThatHasNoBucket(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.awaitPoint("the first restore point", func(map[string]backup.Content) bool { return true })

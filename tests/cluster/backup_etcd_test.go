@@ -51,6 +51,7 @@ func newEtcdNode(t *testing.T) *etcdNode {
 func (n *etcdNode) start() { check(n.t, n.Launch(node.Options{Config: n.config, Log: n.Logger(1)})) }
 
 func TestARestoreFromAnOldFileKeepsTheRecordsThatWereTieredSince(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	c := newEtcdNode(t)
 	c.start()

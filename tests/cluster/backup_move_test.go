@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // move is a cluster with the backed-up topic "jobs" and the tiered topic "cold", and a copy of its bucket that lacks their newest objects.
@@ -90,6 +91,7 @@ func (c *backupCluster) wantOfTier(route, failure string) {
 }
 
 func TestAnUnfinishedCopyOfTheBucketHasLostNothing(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("unfinished-copy")
 		series := m.key("jobs").Series

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The topic "jobs" has one batch with the offsets 0 to 9, of which those below 4 are deleted, and a transaction marker at offset 10.
@@ -32,6 +33,7 @@ type backupNumbers struct {
 
 // TestNumbersThatHaveLeftTheCluster checks each row of the list in design/bucket.md after each way to come back.
 func TestNumbersThatHaveLeftTheCluster(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for name, comeBack := range map[string]func(*backupCluster, *backupNumbers) (_ *backupCluster, restored bool){
 		"a restore": func(c *backupCluster, n *backupNumbers) (*backupCluster, bool) {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/timeleft"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (c *backupCluster) operation(name timeleft.Name) *timeleft.Operation {
@@ -46,6 +47,7 @@ func (c *backupCluster) beginBackupOf(records int, broker int32) {
 
 // Broker 1 has the backlog. Broker 2 has the setting, and gets a few new records meanwhile.
 func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	bucket := remote.NewMemory()
 	clustertest.Run(t, clustertest.Options{Nodes: 2, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "log.segment.bytes=4000000", "remote.log.manager.copy.max.bytes.per.second=500000",
@@ -81,6 +83,7 @@ func TestAFirstRestorePointShowsTheTimeLeft(t *testing.T) {
 }
 
 func TestAnUndeleteShowsTheTimeLeft(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	memory := remote.NewMemory()
 	bucket := remote.NewFaulty(memory)
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The producer's first batch for the new topic has the same sequence number as its batch among the undeleted records.
@@ -192,6 +193,7 @@ func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
 
 // The local log begins with the gap. A link or a consumer that has read the gap's batch must not be told of a truncation.
 func TestAnUndeletedTieredTopicKnowsItsEpochs(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "remote.storage.enable=true", "local.retention.ms=100")

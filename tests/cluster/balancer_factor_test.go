@@ -12,9 +12,11 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestReplicationFactorGoesUpAndDown(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBalancer(t, 4, []string{"balancer.mode=off", "replica.fetch.max.bytes=100000", "balancer.throttle.bytes.per.second=1", "offsets.topic.num.partitions=2"}, func(t *testing.T, c *balancedCluster) {
 		admin := kadm.NewClient(c.client)
 		_, err := admin.CreateTopic(c.ctx, 4, 2, nil, "t")

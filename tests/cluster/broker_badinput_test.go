@@ -614,6 +614,7 @@ func TestHostileTopics(t *testing.T) {
 // TestHostileMetadata asks for 10^5 topics that are not there, allowing their creation: too many for one request, so that
 // none is created.
 func TestHostileMetadata(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	g := attack(t, 4*little) // the buffer of the answer stays in the pool for a while
 	c := g.dial()
 	ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{})
@@ -975,6 +976,7 @@ func TestHostileOffsetCommits(t *testing.T) {
 // TestHostileRepetition: one group's offsets, 0.8 MB of them, are asked for two thousand times in a request of 50 KB. What
 // fits an answer is answered, see handler.TestAnswersAreBounded.
 func TestHostileRepetition(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	if *against != "" {
 		t.Skip("Kafka answers with all of it, or runs out of memory")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // joinAs joins the group g with a new client, which sends nothing afterwards. Closing that client is like the death of a process.
@@ -64,6 +65,7 @@ func awaitDeparture(c *clustertest.Cluster) (departure diagnosis.GroupEvent) {
 }
 
 func TestRestartedMemberReplacesItsPredecessor(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const (
 		replaced = "replaced after a crash: its connections were closed, and its application has joined again from the same host"
 		timedOut = "evicted: its connections were closed for disconnect.timeout.ms (10s)"

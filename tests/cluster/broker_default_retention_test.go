@@ -11,10 +11,12 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Node 1 is the controller. Broker 2 keeps the records, and the file of broker 3 lacks that line.
 func TestOneFileDeletesNoRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, row := range []struct{ line, key, applied, dynamic string }{
 		{"log.retention.hours=-1", "retention.ms", "-1", "log.retention.ms=86400000"},
 		{"log.retention.minutes=86400", "retention.ms", "5184000000", "log.retention.ms=86400000"},

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -252,6 +253,7 @@ func TestSearchByTimeFindsNoWaitingRecord(t *testing.T) {
 
 // sarama reads a partition again if its committed offset is beyond the latest offset.
 func TestLatestOffsetDoesNotGoBackWhenTheDelayIsRaised(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, setting := range map[string]string{"a delay": withDelay, "no delay": "message.timestamp.type=LogAppendTime"} {
 		runDelayed(t, "from "+name, clustertest.Options{Nodes: 3}, func(t *testing.T, c delayedCluster) {
 			c.CreateTopic("t", 1, 3, setting)

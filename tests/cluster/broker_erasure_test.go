@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -64,6 +65,7 @@ func awaitErasure(t *testing.T, c *clustertest.Cluster, deadline time.Duration) 
 }
 
 func TestCompletePurgeErasesAllReplicas(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, tc := range map[string]struct{ writes, followerIsAway bool }{
 		"a quiet topic":                       {},
 		"new records follow":                  {writes: true},
@@ -178,7 +180,7 @@ func TestTopicThatWasDeletedDuringARestartLeavesTheDisk(t *testing.T) {
 
 func TestErasedKeyLeavesAQuietTopicWithinItsDeadline(t *testing.T) {
 	const lag, retention, cleanerRounds = 2 * time.Minute, 3 * time.Minute, 2 * time.Minute
-	for _, replicas := range []int32{1, 3} {
+	for _, replicas := range testutil.Size([]int32{1}, []int32{1, 3}) {
 		clustertest.RunCase(t, fmt.Sprint(replicas, " replicas"), clustertest.Options{Nodes: replicas}, func(t *testing.T, c *clustertest.Cluster) {
 			c.CreateTopic("t", 1, int16(replicas), "cleanup.policy=compact",
 				fmt.Sprint("max.compaction.lag.ms=", lag.Milliseconds()), fmt.Sprint("delete.retention.ms=", retention.Milliseconds()))

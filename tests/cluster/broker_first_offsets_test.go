@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // These tests run consumers with auto.offset.reset=latest, which skip all records of a partition in which they find no offset.
@@ -135,6 +136,7 @@ func TestStoppedGroupHasTheLagOfItsPartitionsWithoutAnOffset(t *testing.T) {
 }
 
 func TestOldOffsetsOfThrowAwayGroupsStayBounded(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const throwAway, shards, mostOverdue = 10_000, 5, 20
 	options := clustertest.Options{Nodes: 1, Settings: []string{fmt.Sprint("offsets.topic.num.partitions=", shards)}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {

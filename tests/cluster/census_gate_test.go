@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -152,6 +153,7 @@ func TestAGroupForEachRun(t *testing.T) {
 }
 
 func TestATransactionalIDForEachRequest(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withCensus(t, hardLimit, func(t *testing.T, c *clustertest.Cluster) {
 		const idLength = 1000
 		const fit = 3 * smallLimit / (2 * (280 + idLength))
@@ -212,6 +214,7 @@ func TestLeaderProtectsAFullFollower(t *testing.T) {
 }
 
 func TestATargetWarnsAndRejectsNobody(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const target = 1 << 20
 	withCensus(t, func(_ int32, o *node.Options) { o.MemoryLimit = target }, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("clicks", 20, 3)

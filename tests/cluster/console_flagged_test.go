@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestValidationTellsHowFarBackItKnows(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withConsole(t, clustertest.Options{Nodes: 2}, func(_ *testing.T, c consoleCluster) {
 		const page = "/ui/topics/orders/validation"
 		c.CreateTopic("orders", 1, 2, "value.schema.validation=id")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestGroupKeepsRebalancing(t *testing.T) {
@@ -93,6 +94,7 @@ func TestHistoryDoesNotBlameAWaitingMember(t *testing.T) {
 }
 
 func TestGroupIsStuckAndThenDies(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.produce(c.Client(), "orders", 5)

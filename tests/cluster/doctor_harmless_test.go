@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/replication"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // quietFor writes to orders for some time, during which the doctor must not warn.
@@ -75,6 +76,7 @@ func TestErrorsThatALinkProvokes(t *testing.T) {
 }
 
 func TestBatchJobThatIsThenRetired(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3, "retention.ms=300000")
 		for range 5 {

@@ -15,10 +15,11 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestHealthyClustersHaveNoFindingAndLogNothing(t *testing.T) {
-	for _, size := range []int32{1, 3} {
+	for _, size := range testutil.Size([]int32{1}, []int32{1, 3}) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			withDoctor(t, doctorNodes(size, fmt.Sprint("default.replication.factor=", size)), func(t *testing.T, c doctorCluster) {
 				// The marker of a transaction leaves the group with a lag of 1.
@@ -63,6 +64,7 @@ func TestBrokerThatIsDownComesBeforeItsSymptoms(t *testing.T) {
 }
 
 func TestBrokerThatCatchesUp(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(3, "replica.fetch.max.bytes=100000", "replica.fetch.response.max.bytes=100000"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopicOn("orders", [][]int32{{1, 2, 3}}, "leader.replication.throttled.replicas=*")
 		producer := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -130,6 +132,7 @@ func TestStalledDisk(t *testing.T) {
 }
 
 func TestSlowDisk(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	options := doctorNodes(1)
 	options.RealClock = true // a slow write holds its log's mutex
 	withDoctor(t, options, func(t *testing.T, c doctorCluster) {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // plant writes a record into a coordinator's log at the source, as another release or vendor might.
@@ -54,6 +55,7 @@ func (f *following) refusesTheSwitch(topic, words string, onlyLoss bool) {
 }
 
 func TestNoSwitchWithRecordsThatCannotBeRead(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		topic      string

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // slowRoundTrip leaves producers time for many attempts before the link has looked at the source.
@@ -60,6 +61,7 @@ func (f *forwarding) allLeadersRespond(words string) {
 }
 
 func TestResumedLinkForwardsNothingByEarlierACLs(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, tc := range map[string]struct{ lookFor, pauseFor time.Duration }{
 		"long pause":                   {pauseFor: 10 * time.Second},
 		"short pause":                  {},

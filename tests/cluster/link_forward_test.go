@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var openRisks = []string{"no-authentication", "no-authorizer"}
@@ -354,6 +355,7 @@ func TestPlannedLeaderChangeWaitsForForwardedBatches(t *testing.T) {
 // Depending on the order of goroutines, a window sometimes needs more. For example, a fetch asks for only twice the last response.
 // A window whose batches were forwarded or fetched one by one would need five.
 func TestRoundTripsOfForwarding(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const roundTrip, windows = 20 * time.Millisecond, 5
 	for _, c := range []struct {
 		inFlight, batchBytes int32

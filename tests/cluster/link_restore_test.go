@@ -32,6 +32,7 @@ func (f *following) startHere(v *config.Values) {
 }
 
 func TestRestoreOfABackupFromBeforeTheSwitch(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	f := newFollowing(t, clustertest.OnThisMachine(t))
 	v := voterConfig(t)
@@ -67,6 +68,7 @@ func TestRestoreOfABackupFromBeforeTheSwitch(t *testing.T) {
 
 // The backup does not say how the source gave its keys to partitions, so the logs have to.
 func TestRestoreOfABackupFromBeforeTheLink(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	f := newFollowing(t, clustertest.OnThisMachine(t))
 	v := voterConfig(t)
@@ -103,6 +105,7 @@ func TestRestoreOfABackupFromBeforeTheLink(t *testing.T) {
 
 // An update of a share group's state must not replace the one before.
 func TestShareStatesAreNeverCompacted(t *testing.T) {
+	testutil.OnlyInFull(t, "starts etcd several times")
 	t.Parallel()
 	f := newFollowing(t, clustertest.OnThisMachine(t), "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
 	wantKept := func(n *clustertest.Node, how string) {

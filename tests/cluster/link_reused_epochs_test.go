@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // snapshotOf copies the metadata and the disk of a source. Each result of the returned function is a new copy of that snapshot.
@@ -175,6 +176,7 @@ func TestTopicThatReturnsFromASnapshotIsCompared(t *testing.T) {
 
 // The source is down from before the failover until its start from snapshots. The search either finds all late writes, or fails each time.
 func TestStraysOfASourceFromADiskSnapshot(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, written := range [][]string{nil, {"x"}, {"x", "y"}, {"x", "y", "z"}} {
 		// The restarts raise the source's leader epoch before the lost records, and after the late writes.
 		for _, restarts := range []struct{ before, after int }{{1, 0}, {1, 1}, {3, 0}, {3, 4}} {

@@ -172,6 +172,7 @@ func TestRecordsTravelThroughTheBucket(t *testing.T) {
 }
 
 func TestWritesContinueWhenTheBucketFails(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for op, faults := range map[remote.Op][]remote.Fault{
 		remote.OpPut: {remote.NoAnswer, remote.Full, remote.NotStored, remote.ResponseLost},
 		remote.OpGet: {remote.NoAnswer, remote.Unavailable, remote.ShortRange, remote.Damaged},
@@ -196,6 +197,7 @@ func TestWritesContinueWhenTheBucketFails(t *testing.T) {
 }
 
 func TestASlowBucketIsLeftAndIsNoBrokenLink(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withZones(t, nil, func(t *testing.T, z *zones) {
 		before := z.Image().Topic("t").Partitions[0].PartitionEpoch
 		z.bucket.SetLatency(990 * time.Millisecond)
@@ -208,6 +210,7 @@ func TestASlowBucketIsLeftAndIsNoBrokenLink(t *testing.T) {
 }
 
 func TestPlannedLeaderChangesDoNotRepeatWhatIsInTheBucket(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, interval := range []string{"250", "700"} {
 		withZones(t, []string{"bucket.replication.interval.ms=" + interval}, func(t *testing.T, z *zones) {
 			change := func(what string, event func()) {
@@ -237,6 +240,7 @@ func TestPlannedLeaderChangesDoNotRepeatWhatIsInTheBucket(t *testing.T) {
 }
 
 func TestAKilledBrokerLosesNothing(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, id := range []int32{1, 2} {
 		withZones(t, nil, func(_ *testing.T, z *zones) {
 			z.writeDuring(func() { z.Kill(id) })
@@ -247,6 +251,7 @@ func TestAKilledBrokerLosesNothing(t *testing.T) {
 }
 
 func TestTheSettingCanChangeDuringWrites(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withZones(t, nil, func(t *testing.T, z *zones) {
 		for _, value := range []string{"false", "true"} {
 			z.writeDuring(func() { must(0, z.set("t", enable, value)) }, likeLibrdkafka...)
@@ -392,6 +397,7 @@ func TestWithoutMemoryForWaitingRequestsTheBucketIsLeft(t *testing.T) {
 }
 
 func TestAConnectionThatStopsReadingCatchesUp(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	produce := func(partitions ...kmsg.ProduceRequestTopicPartition) kmsg.Request {
 		return &kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: partitions}}}
 	}

@@ -11,9 +11,11 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestConsumerLeavesAFollowerThatStopsCopying(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	for _, fault := range []string{"full", "stalled"} {
 		// Behind the hung disk, a change of the ISR waits for a mutex, which would stop a simulated clock.
 		options := clustertest.Options{Voters: 3, RealClock: fault == "stalled"}

@@ -10,11 +10,13 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestCoordinatorTopicsGrow: a group that asked for its coordinator when there was one
 // broker outlives that broker, once there are others.
 func TestCoordinatorTopicsGrow(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
 		c.Settings = []string{"offsets.topic.num.partitions=6"}
 		c.Start(11)

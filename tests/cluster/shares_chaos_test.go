@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var shareSeed = flag.Uint64("share-seed", 1, "seed of what members of share groups do")
@@ -89,7 +90,7 @@ func shareLag(ctx context.Context, c *kgo.Client) int64 {
 // end was answered. The second time brokers restart meanwhile.
 func TestShareGroupUnderFire(t *testing.T) {
 	t.Parallel()
-	for _, restarts := range []bool{false, true} {
+	for _, restarts := range testutil.Size([]bool{true}, []bool{false, true}) {
 		options := clustertest.Options{Nodes: 3, Settings: []string{"share.coordinator.state.topic.num.partitions=4", "offsets.topic.num.partitions=2"}}
 		clustertest.RunCase(t, fmt.Sprintf("restarts=%t", restarts), options, func(t *testing.T, cluster *clustertest.Cluster) {
 			const records, members = 600, 4

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
@@ -223,6 +224,7 @@ func (c *cutCluster) stableOffset(want string) {
 }
 
 func TestTransactionsAgreeAfterAPowerCut(t *testing.T) {
+	testutil.OnlyInFull(t, "plays a power cut at each step")
 	t.Parallel()
 	for name, play := range map[string]func(c *cutCluster){
 		"nothing is lost": func(c *cutCluster) {

@@ -121,6 +121,7 @@ func (c *cutCluster) markOnly(tp string, commit bool) {
 }
 
 func TestCoordinatorWithAShortenedLog(t *testing.T) {
+	testutil.OnlyInFull(t, "plays a power cut at each step")
 	t.Parallel()
 	for name, play := range map[string]func(c *cutCluster){
 		"is replaced before it can write": func(c *cutCluster) {

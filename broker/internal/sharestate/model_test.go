@@ -21,7 +21,7 @@ import (
 //   - a change of leader repeats nothing;
 //   - a reset or a deletion takes effect at once, although the leader had a copy of the state.
 func TestModel(t *testing.T) {
-	for seed := range uint64(testutil.Cases(40, 2000)) {
+	for seed := range uint64(testutil.Cases(15, 2000)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/harness"
 )
 
-// A short form of the kill loop that CONTRIBUTING.md names.
+// A short form of the kill loop that design/fault-tests.md names.
 func TestKillLoop(t *testing.T) {
 	if !harness.Full() {
 		t.Skip("kills a broker for a while in real time: set GREGOR_TEST_FULL=1")

@@ -25,7 +25,7 @@ func TestNoCodeForReleasesBeforeThePreviousOne(t *testing.T) {
 	for line := range strings.Lines(git(t, "grep", "--untracked", "-nIF", "COMPAT(")) {
 		if !strings.HasPrefix(line, "internal/lint/compat_test.go:") && hasExpiredMarker(line, metadata.Release) {
 			t.Errorf("%s\nNo cluster has nodes before 0.%d.0: delete this code. If it still has a purpose, replace the marker by that reason, "+
-				"or by STORED for stored data. See \"Code for older releases\" in CONTRIBUTING.md.", strings.TrimSpace(line), metadata.Release-1)
+				"or by STORED for stored data. See \"Code for older releases\" in design/releases.md.", strings.TrimSpace(line), metadata.Release-1)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package clustertest runs a cluster of unchanged nodes in simulated time, with the product's default timeouts. The network, the
-// disks and the metadata store are in memory. Begin with [Run]. CONTRIBUTING.md has an example.
+// disks and the metadata store are in memory. Begin with [Run]. design/testing.md has an example.
 //
 //	clustertest.go  the cluster: its options, and how its nodes start, stop and fail
 //	node.go         a running node and its parts; standalone nodes

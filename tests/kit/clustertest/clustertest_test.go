@@ -66,7 +66,7 @@ func TestALostLeaderIsReplacedAndComesBack(t *testing.T) {
 	}
 }
 
-// This is the example of CONTRIBUTING.md.
+// This is the example of design/testing.md.
 func TestRecordsOutliveTheirLeader(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("orders", 1, 3, "min.insync.replicas=2")

@@ -20,14 +20,14 @@ func TestReplicationFactorGoesUpAndDown(t *testing.T) {
 	withBalancer(t, 4, []string{"balancer.mode=off", "replica.fetch.max.bytes=100000", "balancer.throttle.bytes.per.second=1", "offsets.topic.num.partitions=2"}, func(t *testing.T, c *balancedCluster) {
 		admin := kadm.NewClient(c.client)
 		_, err := admin.CreateTopic(c.ctx, 4, 2, nil, "t")
-		c.must(err)
+		check(c.t, err)
 		c.await("the offsets topic", func() bool { return admin.FindGroupCoordinators(c.ctx, "g").Ok() })
 		c.fill(4_000_000)
 		post := func(body string) (change balance.FactorChange) {
 			t.Helper()
 			c.await(body, func() bool {
 				resp, err := c.Node(2).HTTP().Post("http://"+c.Node(2).HTTPAddr()+"/balance/replicas", "application/json", strings.NewReader(body))
-				c.must(err)
+				check(c.t, err)
 				defer resp.Body.Close()
 				return resp.StatusCode == http.StatusOK && json.NewDecoder(resp.Body).Decode(&change) == nil
 			})

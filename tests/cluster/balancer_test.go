@@ -46,20 +46,13 @@ func withBalancer(t *testing.T, brokers int32, settings []string, test func(*tes
 			kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(5*recordBytes))
 		// franz-go asks for the id under a mutex, and the simulated clock stands still while its other goroutines wait for that mutex.
 		_, _, err := c.client.ProducerID(ctx)
-		c.must(err)
+		check(c.t, err)
 		test(t, c)
 	})
 }
 
 func (c *balancedCluster) connect(opts ...kgo.Opt) *kgo.Client {
 	return c.Client(append(opts, kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
-}
-
-func (c *balancedCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 // await polls: the balancer's state is not in the metadata.
@@ -92,7 +85,7 @@ func (c *balancedCluster) awaitReplicas(want ...int) {
 func (c *balancedCluster) request(method, path string, into any) int {
 	status, body := c.Node(2).Do(method, path, "")
 	if into != nil && status == http.StatusOK {
-		c.must(json.Unmarshal([]byte(body), into))
+		check(c.t, json.Unmarshal([]byte(body), into))
 	}
 	return status
 }
@@ -101,7 +94,7 @@ func (c *balancedCluster) request(method, path string, into any) int {
 func (c *balancedCluster) glob(id int32, dirPattern, namePattern string) (found []string) {
 	matching := func(dir, pattern string) (paths []string) {
 		entries, err := c.Disk(id).List(dir)
-		c.must(err)
+		check(c.t, err)
 		for _, e := range entries {
 			if matches, _ := path.Match(pattern, e.Name); matches {
 				paths = append(paths, path.Join(dir, e.Name))
@@ -137,7 +130,7 @@ func (c *balancedCluster) fill(bytes int) {
 	for range bytes / recordBytes {
 		c.produce()
 	}
-	c.must(c.client.Flush(c.ctx))
+	check(c.t, c.client.Flush(c.ctx))
 }
 
 // under does something while a producer writes.
@@ -162,7 +155,7 @@ func (c *balancedCluster) under(bytesPerSecond int, do func()) (took time.Durati
 		do()
 	}()
 	took = time.Since(began)
-	c.must(c.client.Flush(c.ctx))
+	check(c.t, c.client.Flush(c.ctx))
 	return took
 }
 

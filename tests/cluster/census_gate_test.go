@@ -26,7 +26,7 @@ var allNodes = []int32{1, 2, 3}
 func hardLimit(_ int32, o *node.Options) { o.HardMemoryLimit = smallLimit }
 
 func withCensus(t *testing.T, limits func(int32, *node.Options), test func(*testing.T, *clustertest.Cluster)) {
-	settings := []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "http.address=:9644"}
+	settings := append([]string{"http.address=:9644"}, fewShards...)
 	clustertest.Run(t, clustertest.Options{Settings: settings}, func(t *testing.T, c *clustertest.Cluster) {
 		c.Adjust = limits
 		c.StartTogether(allNodes)

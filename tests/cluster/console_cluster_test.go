@@ -4,6 +4,7 @@ import (
 	"html"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ type consoleCluster struct {
 }
 
 func withConsole(t *testing.T, o clustertest.Options, test func(*testing.T, consoleCluster)) {
-	o.Settings = append(o.Settings, "http.address=127.0.0.1:0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
+	o.Settings = slices.Concat(o.Settings, fewShards, []string{"http.address=127.0.0.1:0"})
 	clustertest.Run(t, o, func(t *testing.T, c *clustertest.Cluster) { test(t, consoleCluster{c, t}) })
 }
 

@@ -22,7 +22,7 @@ type doctorCluster struct {
 
 // withDoctor runs a test on a cluster in simulated time.
 func withDoctor(t *testing.T, o clustertest.Options, test func(*testing.T, doctorCluster)) {
-	o.Settings = append(o.Settings, "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
+	o.Settings = append(o.Settings, fewShards...)
 	clustertest.Run(t, o, func(t *testing.T, c *clustertest.Cluster) { test(t, doctorCluster{c, t}) })
 }
 

@@ -71,7 +71,7 @@ func TestProducerHearsThatItsTransactionStayedBehind(t *testing.T) {
 			Topic: "a", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: protocol.AppendBatch(nil,
 				protocol.BatchParams{Transactional: true, Producer: &protocol.Producer{ID: p.ID, Epoch: p.Epoch}}, []protocol.Record{{}})}},
 		}}}
-		here := f.transcript(f.here)
+		here := clustertest.NewTranscript(f.t, f.here)
 		f.until("the producer is refused for good", func(*follow.Status) bool {
 			return here.Ask(req, 12).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == kerr.InvalidProducerIDMapping.Code
 		})

@@ -103,7 +103,7 @@ func TestGroupsAreFoundByEitherRule(t *testing.T) {
 			f.add(follow.AddRequest{})
 			f.copied()
 			f.switchNow(0, 0)
-			s := f.transcript(f.here)
+			s := clustertest.NewTranscript(f.t, f.here)
 			s.FetchOffset(name, "a:0", true)
 			s.Last("fetch offset stable true: NONE 2")
 		})

@@ -43,10 +43,6 @@ func (f *following) copied(brokers ...*clustertest.Node) {
 	f.here.AwaitLoaded()
 }
 
-func (f *following) transcript(n *clustertest.Node) *transcript.Client {
-	return &transcript.Client{T: f.t, Conn: n.Dial(n.Addr(""))}
-}
-
 // commitOffset commits an offset of a-0 without being a member.
 func commitOffset(s *transcript.Client, group string, offset int64) string {
 	req := kmsg.NewPtrOffsetCommitRequest()
@@ -57,7 +53,7 @@ func commitOffset(s *transcript.Client, group string, offset int64) string {
 
 func (f *following) busySource(lines ...string) *transcript.Client {
 	f.source = inMemory(f.t, f.cluster, lines...)
-	s := f.transcript(f.source)
+	s := clustertest.NewTranscript(f.t, f.source)
 	s.Topics("a")
 	f.source.AwaitLoaded()
 	return s
@@ -66,7 +62,7 @@ func (f *following) busySource(lines ...string) *transcript.Client {
 func TestEarlyClientsWaitAndTransactionsGoOn(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		f := newFollowing(t, cluster)
-		source, here := f.busySource(), f.transcript(f.here)
+		source, here := f.busySource(), clustertest.NewTranscript(f.t, f.here)
 		id := "x"
 		p := source.Init(5, id, 600_000, transcript.Nobody)
 		source.Produce(12, &id, p, 0, true, "a:0")
@@ -136,7 +132,7 @@ func TestRequestsWaitForASwitchThatIsUnderWay(t *testing.T) {
 			switched <- err
 		}()
 		f.must(f.here.Controller.Await(f.ctx, func(img *metadata.Image) bool { return img.Link().State != metadata.LinkShadow }))
-		producer, member := f.transcript(f.here), f.transcript(f.here)
+		producer, member := clustertest.NewTranscript(f.t, f.here), clustertest.NewTranscript(f.t, f.here)
 		committed := make(chan string)
 		go func() { committed <- commitOffset(member, "g", 0) }()
 		producer.Produce(11, nil, transcript.ProducerID{ID: 5, Epoch: 0}, 0, false, "a:0")
@@ -199,7 +195,7 @@ func TestSwitchNowSettlesAsTheSourceDecided(t *testing.T) {
 // settledAsDecided checks what has become of cutUnevenly.
 func (f *following) settledAsDecided() {
 	t := f.t
-	s := f.transcript(f.here)
+	s := clustertest.NewTranscript(f.t, f.here)
 	s.FetchBounds("a:0")
 	for _, want := range []string{"watermark 14 last stable 14", "abort P0/1", "commit P1/1", "commit P2/0", "commit P3/0", "abort P3/1", "commit P4/1", "abort P5/1"} {
 		if got := s.Lines[1]; !strings.Contains(got, want) {
@@ -229,7 +225,7 @@ func TestSettlingReachesAllBrokers(t *testing.T) {
 		clustertest.RunCase(t, string(groups), clustertest.Options{Nodes: 3, Voters: 3, Settings: fewShards}, func(t *testing.T, c *clustertest.Cluster) {
 			f := &following{cluster: c, t: t, ctx: t.Context(), here: c.Node(1)}
 			cutUnevenly(f)
-			commitOffset(f.transcript(f.source), "ahead", 99)
+			commitOffset(clustertest.NewTranscript(f.t, f.source), "ahead", 99)
 			f.add(follow.AddRequest{Groups: groups})
 			brokers := slices.Collect(maps.Values(c.Nodes()))
 			f.copied(brokers...)
@@ -278,7 +274,7 @@ func TestCopiedOffsets(t *testing.T) {
 		if first, again := written(at(2)), written(at(2)); first != again {
 			t.Errorf("the same offsets took %d more records", again-first)
 		}
-		s := f.transcript(f.here)
+		s := clustertest.NewTranscript(f.t, f.here)
 		s.FetchOffset("g", "a:0", false)
 		s.Last("fetch offset stable false: NONE 2")
 		s.FetchOffset("g", "own:0", false)
@@ -313,7 +309,7 @@ func TestOwnTransactionEndsThoughItAddedAShadow(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c)
 		f.busySource()
-		s := f.transcript(f.here)
+		s := clustertest.NewTranscript(f.t, f.here)
 		s.Topics("own")
 		before := s.Init(5, "x", 60_000, transcript.Nobody)
 		f.add(follow.AddRequest{Groups: metadata.GroupsNone})
@@ -333,7 +329,7 @@ func TestCoordinatorsTopicsComeAndGo(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c)
 		commitOffset(f.busySource(), "g", 1)
-		s := f.transcript(f.here)
+		s := clustertest.NewTranscript(f.t, f.here)
 		for range 2 {
 			s.Topics("a")
 			f.here.AwaitLoaded()

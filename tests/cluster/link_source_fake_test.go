@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"io"
 	"net"
 )
 
@@ -16,10 +15,11 @@ func pipeTo(answer answerer) net.Conn {
 	go func() {
 		defer theirs.Close()
 		for {
-			frame, err := readFrameBody(theirs)
-			if err != nil {
+			frame := readFrame(theirs)
+			if frame == nil {
 				return
 			}
+			frame = frame[4:]
 			if body := answer(splitRequest(frame)); body != nil {
 				head := append(binary.BigEndian.AppendUint32(nil, uint32(4+len(body))), frame[4:8]...)
 				theirs.Write(append(head, body...))
@@ -31,16 +31,6 @@ func pipeTo(answer answerer) net.Conn {
 
 func everywhere(answer answerer) func(context.Context, string, string) (net.Conn, error) {
 	return func(context.Context, string, string) (net.Conn, error) { return pipeTo(answer), nil }
-}
-
-func readFrameBody(r io.Reader) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(r, size[:]); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(r, frame)
-	return frame, err
 }
 
 // splitRequest leaves the tagged fields of the header in the body.

@@ -103,7 +103,7 @@ func (n *sourceNetwork) dial(ctx context.Context, _, address string) (net.Conn, 
 		ours, theirs := net.Pipe()
 		go func() {
 			defer theirs.Close()
-			_, _ = readFrameBody(theirs)
+			readFrame(theirs)
 		}()
 		return ours, nil
 	}

@@ -32,8 +32,6 @@ type following struct {
 	bootstrap string
 }
 
-var fewShards = []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"}
-
 // inMemory starts a standalone node that the nodes of the cluster can reach.
 func inMemory(t *testing.T, c *clustertest.Cluster, lines ...string) *clustertest.Node {
 	t.Helper()

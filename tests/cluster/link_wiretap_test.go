@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"encoding/binary"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -50,18 +48,6 @@ func (f *following) tapSource(settings ...string) *wiretap {
 		}
 	}()
 	return w
-}
-
-func readFrame(from net.Conn) []byte {
-	frame := make([]byte, 4)
-	if _, err := io.ReadFull(from, frame); err != nil {
-		return nil
-	}
-	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
-	if _, err := io.ReadFull(from, frame[4:]); err != nil {
-		return nil
-	}
-	return frame
 }
 
 func isOfLink(h protocol.Header, key kmsg.Key) bool {

@@ -28,13 +28,6 @@ type tieredCluster struct {
 	admin *kadm.Client
 }
 
-func (c *tieredCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 func (c *tieredCluster) client(opts ...kgo.Opt) *kgo.Client {
 	return c.Client(append(opts, kgo.MetadataMinAge(10*time.Millisecond), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
@@ -53,7 +46,7 @@ func (c *tieredCluster) offset(list func(context.Context, ...string) (kadm.Liste
 
 func (c *tieredCluster) partition() kadm.PartitionDetail {
 	m, err := c.admin.Metadata(c.ctx, "t")
-	c.must(err)
+	check(c.t, err)
 	return m.Topics["t"].Partitions[0]
 }
 
@@ -62,7 +55,7 @@ func (c *tieredCluster) produce(records int) (offset int64) {
 	producer := c.client()
 	for range records {
 		r, err := producer.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 1000)}).First()
-		c.must(err)
+		check(c.t, err)
 		offset = r.Offset
 	}
 	return offset
@@ -75,7 +68,7 @@ func (c *tieredCluster) consume(start, end int64) {
 	defer consumer.Close()
 	for next := start; next < end; {
 		fetches := consumer.PollFetches(c.ctx)
-		c.must(fetches.Err())
+		check(c.t, fetches.Err())
 		for _, r := range fetches.Records() {
 			if r.Offset != next {
 				c.t.Fatalf("got offset %d in the place of %d", r.Offset, next)
@@ -90,7 +83,7 @@ func (c *tieredCluster) reassign(from int32) int32 {
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("t", 0, []int32{from%3 + 1})
 	resp, err := c.admin.AlterPartitionAssignments(c.ctx, req)
-	c.must(errors.Join(err, resp.Error()))
+	check(c.t, errors.Join(err, resp.Error()))
 	return from%3 + 1
 }
 
@@ -124,11 +117,11 @@ func TestATieredTopicInACluster(t *testing.T) {
 		var before kadm.Offsets
 		before.AddOffset("t", 0, 3, -1)
 		deleted, err := c.admin.DeleteRecords(ctx, before)
-		if c.must(errors.Join(err, deleted.Error())); deleted["t"][0].LowWatermark != 3 {
+		if check(c.t, errors.Join(err, deleted.Error())); deleted["t"][0].LowWatermark != 3 {
 			t.Errorf("DeleteRecords: %+v", deleted)
 		}
 		altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}}, "t")
-		if c.must(err); !errors.Is(altered[0].Err, kerr.InvalidConfig) {
+		if check(c.t, err); !errors.Is(altered[0].Err, kerr.InvalidConfig) {
 			t.Errorf("switching tiering off without remote.log.delete.on.disable: %v", altered[0].Err)
 		}
 
@@ -161,7 +154,7 @@ func TestAReplicaKeepsTheLastCopyOfLostRecords(t *testing.T) {
 				})}
 				c.admin = kadm.NewClient(c.client())
 				_, err := c.admin.CreateTopic(ctx, 1, 2, map[string]*string{"remote.storage.enable": new("true"), "internal.segment.bytes": new("11000")}, "t")
-				c.must(err)
+				check(c.t, err)
 				end := c.produce(25) + 1
 				clustertest.Soon(t, "the copy", func() bool { return c.offset(c.admin.ListLatestRemoteOffsets) >= 19 })
 				keeper := c.partition().Replicas[0]
@@ -170,13 +163,13 @@ func TestAReplicaKeepsTheLastCopyOfLostRecords(t *testing.T) {
 					end = c.produce(20) + 1
 				}
 				_, err = c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "local.retention.bytes", Value: new("1")}}, "t")
-				c.must(err)
+				check(c.t, err)
 				clustertest.Soon(t, "local retention", func() bool { return c.offset(c.admin.ListLocalLogStartOffsets) == end-5 })
 
 				key := func() *metadata.Tier { return c.Image().Tier(c.Image().Topic("t").ID, 0) }
 				oldest, err := bucket.List(ctx, object.Folder(c.Image().ClusterID, key().Folder, 0), "", 1)
-				c.must(err)
-				c.must(bucket.Delete(ctx, oldest[0].Name))
+				check(c.t, err)
+				check(c.t, bucket.Delete(ctx, oldest[0].Name))
 				consumer := c.client(kgo.ConsumeTopics("t"))
 				clustertest.Soon(t, "the consumer's report", func() bool { return key().LostEnd > 0 })
 				consumer.Close()
@@ -186,7 +179,7 @@ func TestAReplicaKeepsTheLastCopyOfLostRecords(t *testing.T) {
 				time.Sleep(time.Second) // local retention runs many times
 				if setAside {
 					dirs, err := c.Disk(keeper).List(c.Config(keeper).List("log.dirs")[0])
-					if c.must(err); !slices.ContainsFunc(dirs, func(dir vfs.Info) bool { return strings.HasSuffix(dir.Name, "-stray") }) {
+					if check(c.t, err); !slices.ContainsFunc(dirs, func(dir vfs.Info) bool { return strings.HasSuffix(dir.Name, "-stray") }) {
 						t.Errorf("the log directory has no stray: %v", dirs)
 					}
 					return

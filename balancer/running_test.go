@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (w *world) drain(broker int) { w.set(broker, metadata.BrokerModeKey, "drain") }
@@ -219,6 +220,7 @@ func TestTheStatusNamesUnregisteredBrokersWithReplicas(t *testing.T) {
 }
 
 func TestEveningOutKeepsTheSpareCopyWhileABrokerIsDown(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for name, end := range map[string]func(w *world, down, leaving int32){
 		"the broker returns":   func(w *world, down, _ int32) { w.start(down) },

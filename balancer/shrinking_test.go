@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var defaultTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, "t"}
@@ -45,6 +46,7 @@ func (w *world) checkAndDrain(brokers ...int32) *balance.DrainCheck {
 }
 
 func TestDefaultFactorsShrinkWithADrainAndGrowAgain(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, c := range map[string]struct {
 		brokers, want         int
 		added, down, draining []int32

@@ -88,6 +88,7 @@ func exportWithKills(t *testing.T, dir string) {
 }
 
 func TestGregorStartsOnlyWithoutItsExport(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz")
 	barrier := filepath.Join(dir, "data", node.KafkaBarrier)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/journal"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // withJournal has records that are only in the journal.
@@ -43,6 +44,7 @@ func TestJournalReplay(t *testing.T) {
 }
 
 func TestJournalReplayChangesNothing(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		archive, setting, want string

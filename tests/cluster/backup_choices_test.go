@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/replication/tier/object"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (c *backupCluster) deleteTopic(topic string) {
@@ -89,6 +90,7 @@ func TestARestoreOnNewBrokersKeepsTheReplicationFactor(t *testing.T) {
 
 // The operator finds out about the lost object only after the restore, and restores again on the same disks.
 func TestTheIntactRecordsOfADamagedTopicComeBack(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 1, 3)
@@ -140,6 +142,7 @@ func TestTheIntactRecordsOfADamagedTopicComeBack(t *testing.T) {
 }
 
 func TestConsumersReadAcrossTheLostObjectsOfATieredTopic(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("cold", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")

@@ -106,6 +106,7 @@ func TestAnUnfinishedCopyOfTheBucketHasLostNothing(t *testing.T) {
 }
 
 func TestAPauseKeepsBothBucketsEqual(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("paused-copy")
 		series := m.key("jobs").Series
@@ -130,6 +131,7 @@ func TestAPauseKeepsBothBucketsEqual(t *testing.T) {
 }
 
 func TestAPauseDoesNotEndInAnUnfinishedCopy(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		m := c.beginMove("forgotten-copy")
 		m.wantOfTier("pause", "")

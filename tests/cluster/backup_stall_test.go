@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Each of two topics has a log directory to itself. No client reads, so only the backup can notice that a read hangs.
@@ -56,6 +57,7 @@ func TestAHungLogDirectoryStopsNoBackupOfAnother(t *testing.T) {
 
 // No client writes to the disk of broker 3, so only the undelete can notice that it hangs.
 func TestAnUndeleteLeavesOutADiskThatOnlyItFindsHung(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		client := c.client()

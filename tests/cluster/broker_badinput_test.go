@@ -23,7 +23,7 @@
 //	12 record batches                                TestProduceErrors, TestProduceRefusalDetails; storage.TestProduceErrorsLikeKafka,
 //	                                                 TestSequencesLikeKafka; protocol.TestNextBatchRefuses, TestRecordsRefused
 //	13 decompression bombs                           TestHostileCompression; protocol.TestDecompressionBombs; storage.TestManyRecordsInFewBytes,
-//	                                                 TestLargeBatchesTakeTurns
+//	                                                 inflate.TestLargeBatchesTakeTurns
 //	14 fetches                                       TestFetchOfAMillionPartitions, TestSessionSlotsRunOut, TestFetchLimits, TestHostileFetches
 //	15 groups                                        TestHostileGroupMembers, TestHostileGroupChurn, TestHostileGroupSize, TestHostileOffsetCommits
 //	16 producer ids                                  TestHostileProducerIDs, TestHostileTransactions; storage.TestProducersTakeLittleMemory
@@ -1234,7 +1234,7 @@ func residentBytes(t testing.TB) int64 {
 func TestAbusesHaveTheirTests(t *testing.T) {
 	dirs := map[string]string{
 		"": "../../broker", "handler.": "../../broker/handler",
-		"protocol.": "../../protocol", "storage.": "../../storage", "dynamic.": "../../config/dynamic", "cluster.": ".",
+		"protocol.": "../../protocol", "storage.": "../../storage", "inflate.": "../../storage/inflate", "dynamic.": "../../config/dynamic", "cluster.": ".",
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), "broker_badinput_test.go", nil, parser.ParseComments)
 	if err != nil {

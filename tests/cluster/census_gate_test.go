@@ -111,6 +111,7 @@ func TestAProducerForEachRecord(t *testing.T) {
 }
 
 func TestAGroupForEachRun(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withCensus(t, hardLimit, func(t *testing.T, c *clustertest.Cluster) {
 		const partitions = 6
 		const fit = 3 * smallLimit / (950 + 110*partitions)
@@ -191,6 +192,7 @@ func TestATransactionalIDForEachRequest(t *testing.T) {
 }
 
 func TestLeaderProtectsAFullFollower(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	onlyFollower := func(id int32, o *node.Options) {
 		if id == 3 {
 			hardLimit(id, o)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestAbandonedGroupsHideNoStoppedApplication(t *testing.T) {
@@ -187,6 +188,7 @@ func (c doctorCluster) leaveTransactionOpen(topic string) {
 }
 
 func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.Produce("orders", "a")

@@ -13,24 +13,24 @@ import (
 )
 
 // cluster has a compacted topic with three replicas.
-type cluster struct {
+type holdingCluster struct {
 	*clustertest.Cluster
 	t      *testing.T
 	client *kgo.Client
 }
 
-func withCluster(t *testing.T, test func(*testing.T, *cluster)) {
+func withHolds(t *testing.T, test func(*testing.T, *holdingCluster)) {
 	clustertest.Run(t, clustertest.Options{Nodes: 3, Settings: []string{
 		"log.cleaner.backoff.ms=1000", "balancer.mode=off",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", // opens the console
 	}}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("t", 1, 3, "cleanup.policy=compact", "segment.ms=100", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0.01")
-		test(t, &cluster{c, t, c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))})
+		test(t, &holdingCluster{c, t, c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))})
 	})
 }
 
 // compact has the running cleaners go over the topic several times.
-func (c *cluster) compact() {
+func (c *holdingCluster) compact() {
 	c.t.Helper()
 	for range 6 {
 		if err := c.client.ProduceSync(c.t.Context(), kgo.KeyStringRecord("key", "value")).FirstErr(); err != nil {
@@ -40,12 +40,12 @@ func (c *cluster) compact() {
 	}
 }
 
-func (c *cluster) roles() (leader, follower, other int32) {
+func (c *holdingCluster) roles() (leader, follower, other int32) {
 	p := c.Image().Topic("t").Partitions[0]
 	return p.Leader, p.Leader%3 + 1, (p.Leader+1)%3 + 1
 }
 
-func (c *cluster) wantPage(id int32, path, pattern string, matches bool) {
+func (c *holdingCluster) wantPage(id int32, path, pattern string, matches bool) {
 	c.t.Helper()
 	if status, page := c.Node(id).Do(http.MethodGet, path, ""); status != http.StatusOK || regexp.MustCompile(pattern).MatchString(page) != matches {
 		c.t.Errorf("%s of broker %d: status %d; matches %q: %v\n%s", path, id, status, pattern, !matches, page)
@@ -54,17 +54,17 @@ func (c *cluster) wantPage(id int32, path, pattern string, matches bool) {
 
 func TestHoldIsReportedUntilTheReplicaHasCompacted(t *testing.T) {
 	for name, test := range map[string]struct {
-		disable func(c *cluster, id int32)
+		disable func(c *holdingCluster, id int32)
 		advice  string
 	}{
-		"down": {func(c *cluster, id int32) { c.Stop(id) }, "reassign its replicas"},
-		"cleaner disabled": {func(c *cluster, id int32) {
+		"down": {func(c *holdingCluster, id int32) { c.Stop(id) }, "reassign its replicas"},
+		"cleaner disabled": {func(c *holdingCluster, id int32) {
 			c.Stop(id)
 			c.Start(id, "log.cleaner.enable=false")
 		}, "its log cleaner"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCluster(t, func(t *testing.T, c *cluster) {
+			withHolds(t, func(t *testing.T, c *holdingCluster) {
 				c.compact()
 				leader, holder, other := c.roles()
 				const anyHold = `gregor_compaction_held_offsets\{replica="\d"\} [1-9]`

@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestTopicsAreCreatedAtTheSourceWhileTheLinkForwards(t *testing.T) {
@@ -69,6 +70,7 @@ func TestDoctorSaysWhyATopicIsNotCreatedAutomatically(t *testing.T) {
 }
 
 func TestForwardingFollowsATopicThatIsCreatedAgain(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, when := range []string{"at once", "later", "while a broker is down"} {
 		clustertest.RunCase(t, when, clustertest.Options{Nodes: 3, Settings: []string{"default.replication.factor=3"}}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newForwarding(t, c)

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // beforeALoss has copied the records a to d of orders, and the offset 2 of the groups billing, idle and queue. Only idle has committed a
@@ -87,6 +88,7 @@ func TestFailoverSkipsNoRecordThatTheSourceHasLost(t *testing.T) {
 }
 
 func TestOffsetsOfAStoppedPartition(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, play := range map[string]func(f *forwarding, lose func()){
 		"stay before the fetch has seen the loss": func(f *forwarding, lose func()) {
 			f.fetchDelay.Store(int64(time.Hour))

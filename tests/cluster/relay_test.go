@@ -265,6 +265,7 @@ func TestTheSettingCanChangeDuringWrites(t *testing.T) {
 }
 
 func TestWhatReplicatesDirectly(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withZones(t, nil, func(t *testing.T, z *zones) {
 		z.CreateTopicOn("plain", [][]int32{{1, 2, 3}}, enable+"=false")
 		z.writeDuring(func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestValidationWithoutTheRegistry(t *testing.T) {
@@ -62,6 +63,7 @@ func TestValidationWithoutTheRegistry(t *testing.T) {
 }
 
 func TestValidationOfAQuietTopicWithoutTheRegistry(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const roundTrips = 100 * time.Millisecond
 	for name, c := range map[string]struct {
 		reports                bool

@@ -45,7 +45,7 @@ IMAGE    ?= gregor
 RELEASE   = $(or $(VERSION),$(shell sed -n 's/^version: //p' charts/gregor/Chart.yaml))
 # These packages share memory between goroutines, and their tests need no etcd, which takes minutes to compile.
 # The tests of brokertest run whole nodes, and so cover the controller and the coordinators.
-CONCURRENT := ./broker ./broker/fetching ./broker/peer ./replication ./storage ./coordinator/runtime ./brokertest
+CONCURRENT := ./broker ./broker/fetching ./broker/peer ./replication ./storage ./storage/inflate ./storage/journal ./storage/space ./coordinator/runtime ./brokertest
 # The broker's cluster tests compile without the other files of their package, some of which need etcd.
 BROKERFILES = $(wildcard $(addprefix tests/cluster/,broker_*_test.go main_test.go helpers_test.go))
 # These tests of storage repeat one operation with a fault at each step, or decompress hundreds of megabytes. The race detector

@@ -3,6 +3,7 @@ package broker
 import (
 	"math/bits"
 	"sync"
+	"weak"
 )
 
 // buffer is memory from the pool. Whoever got it gives it back with put, once.
@@ -12,7 +13,7 @@ const (
 	inputSize = 16 << 10 // of the buffer that small frames are handled in
 	// Buffers up to keepLargest have sizes of powers of two, class 0 with
 	// 1<<minClassBits bytes. Larger ones have what is asked for, rounded up to
-	// largeUnit, and are left to the garbage collector after use.
+	// largeUnit, and are left to the garbage collector after use; see bufferPool.spare.
 	minClassBits = 12
 	maxClassBits = 23
 	classes      = maxClassBits - minClassBits + 1
@@ -42,6 +43,10 @@ type bufferPool struct {
 	// left is how much was left to the garbage collector since trim last asked
 	// for it.
 	left int64
+	// spare is the largest buffer that was left to the garbage collector. Until it is collected, a producer that sends one large request
+	// after the other gets it again. lent is that buffer while it is in use: only one buffer at a time is larger than its claim.
+	spare weak.Pointer[buffer]
+	lent  *buffer
 }
 
 func newBufferPool(keep int64) bufferPool {
@@ -77,6 +82,8 @@ func (p *bufferPool) get(n int) *buffer {
 	var b *buffer
 	if size <= keepLargest {
 		b = p.takeLocked(classOf(n))
+	} else {
+		b = p.lendSpareLocked(size)
 	}
 	p.mu.Unlock()
 	if b != nil {
@@ -101,6 +108,29 @@ func (p *bufferPool) takeLocked(class int) *buffer {
 	return b
 }
 
+func (p *bufferPool) lendSpareLocked(size int) *buffer {
+	b := p.spare.Value()
+	if b == nil || p.lent != nil || cap(b.b) < size || int64(cap(b.b)-size) > p.keep {
+		return nil
+	}
+	p.spare, p.lent, b.b = weak.Pointer[buffer]{}, b, b.b[:size]
+	p.left = max(p.left-int64(cap(b.b)), 0)
+	return b
+}
+
+// extend gives a buffer room for n bytes without a copy, and reports whether it could.
+func (p *bufferPool) extend(b *buffer, n int) bool {
+	size := sizeOf(n)
+	if size > cap(b.b) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.out += int64(size - len(b.b))
+	b.b = b.b[:size]
+	return true
+}
+
 // put gives a buffer back.
 func (p *bufferPool) put(b *buffer) {
 	if b == nil {
@@ -114,8 +144,14 @@ func (p *bufferPool) put(b *buffer) {
 		class := classOf(int(size))
 		p.free[class] = append(p.free[class], b)
 		p.kept += size
-	} else {
-		p.left += size
+		return
+	}
+	p.left += int64(cap(b.b))
+	if b == p.lent {
+		p.lent = nil
+	}
+	if spare := p.spare.Value(); size > keepLargest && (spare == nil || cap(spare.b) < cap(b.b)) {
+		p.spare = weak.Make(b)
 	}
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"runtime"
 	"testing"
 	"testing/synctest"
 )
@@ -15,9 +16,28 @@ func TestBufferSizes(t *testing.T) {
 			t.Errorf("%d bytes come as %d, want %d", n, len(b.b), want)
 		}
 		p.put(b)
-		if again := p.get(n); (again == b) != (want <= keepLargest) {
-			t.Errorf("a buffer of %d was used again: %v", want, again == b)
+		if again := p.get(n); again != b {
+			t.Errorf("a buffer of %d was not used again", want)
 		}
+	}
+}
+
+func TestLargeBufferIsUsedAgainUntilItIsCollected(t *testing.T) {
+	p := newBufferPool(8 << 20)
+	large := p.get(20 << 20)
+	p.put(large)
+	if b := p.get(9 << 20); b == large {
+		t.Error("a request holds more beyond its claim than the pool may keep")
+	}
+	p.out = 0
+	b := p.get(16 << 20)
+	if b != large || len(b.b) != 16<<20 || !p.extend(b, 20<<20) || p.extend(b, 21<<20) || p.inUse() != 20<<20 {
+		t.Errorf("the spare was used: %v; the buffer has %d bytes, and %d are in use", b == large, len(b.b), p.inUse())
+	}
+	p.put(b)
+	runtime.GC()
+	if p.spare.Value() != nil || p.inUse() != 0 {
+		t.Errorf("the pool keeps the large buffer, or %d bytes are in use", p.inUse())
 	}
 }
 

@@ -283,7 +283,6 @@ func (rd *reader) finish(total int) error {
 
 // grow reads a frame that does not fit the input buffer, which is full and begins with it.
 func (rd *reader) grow(clock *frameClock, total int) error {
-	mem := rd.c.s.mem
 	have := rd.w
 	from := rd.c.sharesOfFrame(rd.in.b[sizeBytes:have], total)
 	if int64(sizeOf(total)) > from.own.most {
@@ -304,17 +303,8 @@ func (rd *reader) grow(clock *frameClock, total int) error {
 			return err
 		}
 		clock.resume()
-		b := rd.c.buffers.get(want)
-		if rd.big == nil {
-			copy(b.b, rd.in.b[:have])
-			rd.r = rd.w
-			mem.putInput(rd.in)
-			rd.in, rd.r, rd.w = nil, 0, 0
-		} else {
-			copy(b.b, rd.big.b[:have])
-			rd.c.buffers.put(rd.big)
-		}
-		rd.big = b
+		rd.makeRoom(have, want)
+		b := rd.big
 		end := min(total, len(b.b))
 		for have < end {
 			if err := clock.read(b.b, &have, end); err != nil {
@@ -323,6 +313,24 @@ func (rd *reader) grow(clock *frameClock, total int) error {
 		}
 	}
 	return nil
+}
+
+// makeRoom moves the first have bytes of a frame to a buffer of at least want bytes.
+func (rd *reader) makeRoom(have, want int) {
+	mem := rd.c.s.mem
+	if rd.big != nil && mem.extend(rd.big, want) {
+		return
+	}
+	b := rd.c.buffers.get(want)
+	if rd.big == nil {
+		copy(b.b, rd.in.b[:have])
+		mem.putInput(rd.in)
+		rd.in, rd.r, rd.w = nil, 0, 0
+	} else {
+		copy(b.b, rd.big.b[:have])
+		rd.c.buffers.put(rd.big)
+	}
+	rd.big = b
 }
 
 // longestFrame is the most time that a frame gets beyond FrameTime. Producers give up much earlier.

@@ -16,9 +16,9 @@ WEED ?= weed
 PKGS     ?= ./...
 # Many tests wait for elections and timeouts, so more of them run at a time than a small machine has
 # processors. Vet is part of `make lint`.
-TESTFLAGS ?= -vet=off -timeout 20m -p 4 -parallel 6
-# With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps four
-# test binaries, and the tests of the clients beside them, within 6 GB.
+TESTFLAGS ?= -vet=off -timeout 20m -p $(if $(GREGOR_TEST_FULL),4,3) -parallel 6
+# With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps three
+# linkers or test binaries, and the tests of the clients beside them, within 4 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB
 # These packages take longest. They start first, so that the other packages compile meanwhile.
 SLOWPKGS := ./tests/cluster ./node ./cli/short ./cmd/gregor ./storage ./metadata/etcdembed ./brokertest

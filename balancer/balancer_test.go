@@ -182,6 +182,7 @@ func TestARollingRestartMovesNothing(t *testing.T) {
 }
 
 func TestAnOperatorsAssignmentStandsForAWeek(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
 		w.create("manual", 4, 1, 2, 3)

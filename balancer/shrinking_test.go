@@ -144,6 +144,7 @@ func TestALeaderKeepsItsReplicaIfAnotherFailsBeforeTheHandover(t *testing.T) {
 }
 
 func TestADrainKeepsTheReplicasThatSomebodyRequires(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, c := range map[string]struct {
 		topic, cause string
 		require      func(*world)

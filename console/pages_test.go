@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestOverview(t *testing.T) {
@@ -111,6 +113,7 @@ var largePages = []string{"/ui/", "/ui/topics", "/ui/topics?q=99&from=50", "/ui/
 const mostBytes = 100_000
 
 func TestLargeClusterHasSmallPages(t *testing.T) {
+	testutil.OnlyInFull(t, "computes with large data")
 	s := large(t).site()
 	for _, path := range largePages {
 		began := time.Now()

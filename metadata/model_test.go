@@ -93,7 +93,7 @@ func TestModel(t *testing.T) {
 		{name: "durable-move", replicas: r1, moved: []int32{2}, records: 2, syncs: true, may: mayKill | mayCutPower},
 	}
 	if !testutil.Full() && !*largeModel {
-		scenarios = slices.DeleteFunc(scenarios, func(sc scenario) bool { return len(sc.replicas) > 2 })
+		scenarios = slices.DeleteFunc(scenarios, func(sc scenario) bool { return len(sc.replicas) > 2 || sc.may&mayCutPower != 0 && !sc.syncs })
 	}
 	if *largeModel {
 		const all = mayFail &^ mayExpire

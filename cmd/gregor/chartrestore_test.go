@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata/etcd"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestChartRestoreWaitsForSilentControllers(t *testing.T) {
@@ -38,6 +39,7 @@ func TestChartRestoreWaitsForSilentControllers(t *testing.T) {
 }
 
 func TestChartRestoreHappensOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	dir, url := t.TempDir(), "file://"+filepath.ToSlash(t.TempDir())
 	data := filepath.Join(dir, "data")

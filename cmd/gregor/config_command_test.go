@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/config/image"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestConfigCommand(t *testing.T) {
@@ -125,6 +126,7 @@ func TestDefaultsCanBeSet(t *testing.T) {
 
 // TestConfigJudgesAsStart: whoever asks whether a file will do gets start's answer.
 func TestConfigJudgesAsStart(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	kafkas := t.TempDir()
 	if err := os.Mkdir(filepath.Join(kafkas, "__cluster_metadata-0"), 0o755); err != nil {
 		t.Fatal(err)

@@ -191,6 +191,7 @@ func TestDevFiftyAtOnce(t *testing.T) {
 }
 
 func TestDevCleansUp(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
 		t.Run(s.String(), func(t *testing.T) {
@@ -409,6 +410,7 @@ func TestDevUsers(t *testing.T) {
 }
 
 func TestDevRunsACommand(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	dir := t.TempDir()
 	plain := filepath.Join(t.TempDir(), "plain")

@@ -57,6 +57,7 @@ func ordersAt(t *testing.T, address string) kmsg.MetadataResponseTopic {
 }
 
 func TestDevRestartsEachBroker(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	l := launch(t, t.TempDir(), nil, "-n", "3", "--override", "create.topics=orders:1:3")
 	defer l.stop()

@@ -7,9 +7,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestStorageToolTakesInstallersCommandLines(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	for _, id := range []string{"orders-cluster-1", "0f8fad5b-d9cb-469f-a165-70867728950e", "-L6g3nShT-eMCtK--X86sw", "MkU3OEVBNTcwNTJENDM2Qg=="} {
 		dir, file := t.TempDir(), write(t, "server.properties", "node.id=3")

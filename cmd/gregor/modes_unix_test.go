@@ -91,6 +91,7 @@ func TestNothingIsCreatedForOtherUsers(t *testing.T) {
 }
 
 func TestExportAndRestoreCreateNothingForOtherUsers(t *testing.T) {
+	testutil.OnlyInFull(t, "starts many processes")
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz")
 	backup := filepath.Join(dir, "backup")

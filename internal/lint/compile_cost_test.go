@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // goOutput runs the go command at the top of the module.
@@ -25,6 +27,7 @@ func goOutput(t *testing.T, args ...string) []byte {
 
 // If a package has internal tests, and its external tests import a package above it, Go compiles every package between the two again.
 func TestFewPackagesAreCompiledAgainForTests(t *testing.T) {
+	testutil.OnlyInFull(t, "reads all code of the module")
 	const limit = 10
 	var again []string
 	variants := goOutput(t, "list", "-test", "-deps", "-f", "{{if .ForTest}}{{.ForTest}} {{.ImportPath}}{{end}}", "./...")

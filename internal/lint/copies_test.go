@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // plumbing is a mechanism that one package owns.
@@ -57,6 +59,7 @@ var textPlumbing = []plumbing{
 }
 
 func TestPlumbingIsWrittenOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "reads all code of the module")
 	linked := strings.Fields(string(goOutput(t, "list", "-deps", "./cmd/gregor", "./brokertest")))
 	for _, p := range listPackages(t) {
 		if !slices.Contains(linked, p.ImportPath) {

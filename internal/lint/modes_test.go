@@ -9,10 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestNothingIsCreatedForOtherUsers searches the packages of the command, for all operating systems, for modes that admit other users.
 func TestNothingIsCreatedForOtherUsers(t *testing.T) {
+	testutil.OnlyInFull(t, "reads all code of the module")
 	linked := strings.Fields(string(goOutput(t, "list", "-deps", "./cmd/gregor", "./brokertest")))
 	for _, p := range listPackages(t) {
 		if !slices.Contains(linked, p.ImportPath) || p.rel() == "internal/filemode" {

@@ -9,10 +9,13 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestPausesComeFromBackoff fails on a private copy of backoff.Sleep or of a doubling pause.
 func TestPausesComeFromBackoff(t *testing.T) {
+	testutil.OnlyInFull(t, "reads all code of the module")
 	for _, p := range listPackages(t) {
 		if unbound(p.rel()) || p.rel() == "internal/backoff" {
 			continue

@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/released"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // routesWithoutACLs are the routes on which no ACL has an effect. The test must see an effect on every other route.
@@ -144,6 +145,7 @@ func showsLiveRecord(g *guarded, token string) (status int, shown bool) {
 }
 
 func TestGroupACLsDecideEveryRouteAsUserACLs(t *testing.T) {
+	testutil.OnlyInFull(t, "asks every route with each kind of ACL")
 	issuer, routes := startIssuer(t), allRoutes(t)
 	everything := []right{
 		topicRight(metadata.ACLAll, "*"), anyCluster(metadata.ACLAll).right,

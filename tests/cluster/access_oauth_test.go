@@ -228,6 +228,7 @@ func TestOAuthForwardingNeedsTheSourcesGroups(t *testing.T) {
 }
 
 func TestOAuthForwardingGoesByTheClientsGroups(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	issuer := startIssuer(t)
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		from := c.Standalone(append(slices.Clone(withGroups), "listeners=PLAINTEXT://"+clustertest.ClientIP+":0", "create.topics=orders:2:1",

@@ -30,6 +30,7 @@ func (c *backupCluster) wantUndeleteRefused(request, hint string) {
 }
 
 func TestAnUndeleteSaysWhatItBringsBackAndPassesOver(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 3, 3)

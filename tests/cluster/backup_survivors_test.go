@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func (c *backupCluster) write(topic string) int64 {
@@ -25,6 +26,7 @@ func (c *backupCluster) write(topic string) int64 {
 // Some brokers have survived with a record of "jobs" that is newer than the restore point. The other brokers build their logs. The topics
 // "logs" and "idle" are left out of the backup.
 func TestTheLogsThatSurvivedKeepTheirRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for _, survivors := range [][]int32{{3}, {1, 2, 3}} {
 		t.Run(fmt.Sprint(survivors), func(t *testing.T) {
@@ -121,6 +123,7 @@ func (c *backupCluster) restoredAgain() *backupCluster {
 
 // Broker 3 is down while the topics "jobs" and "gone" are deleted, and "jobs" is created again with fewer partitions.
 func TestTheDeletedTopicsOfAnOutdatedDiskStayDeleted(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 3, 3)
@@ -177,6 +180,7 @@ func TestTopicsThatAreNewerThanTheRestorePointSurvive(t *testing.T) {
 
 // The cluster goes back to a restore point whose bundle is lost. The operator resumes deletion, puts the bundle back, and restores again.
 func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "unclean.leader.election.enable=true")
@@ -227,6 +231,7 @@ func TestAPartitionThatCouldNotBeRestoredWaitsForTheNextRestore(t *testing.T) {
 }
 
 func TestASecondRestoreSetsTheDeletedTopicsOfTheFirstAside(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 1, 3)

@@ -261,6 +261,7 @@ func TestCopyingKeepsToTheThrottle(t *testing.T) {
 }
 
 func TestAMoveEndsThoughProducersWriteTwiceTheThrottle(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const throttle = 400_000
 	drainBehindThrottle(t, 1, 3*throttle, throttle, 2*throttle)
 }

@@ -118,6 +118,7 @@ func TestOneErasureRightAfterAnother(t *testing.T) {
 }
 
 func TestPurgeAfterEachRecordMakesNoSegmentForEach(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("jobs", 1, 1)
 		admin := kadm.NewClient(c.Client())

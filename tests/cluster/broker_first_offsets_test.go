@@ -81,6 +81,7 @@ func TestLatestReadsAddedPartitionsFromTheirStart(t *testing.T) {
 }
 
 func TestLatestReadsAPartitionThatWasEmpty(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	forBothProtocols(t, clustertest.Options{Nodes: 2, Settings: []string{"offsets.topic.num.partitions=1"}}, func(t *testing.T, c *clustertest.Cluster, opts ...kgo.Opt) {
 		c.CreateTopicOn("t", [][]int32{{1}, {1}, {2}})
 		member := readsAndCommits(t, c, opts...)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A power cut of all replicas tears transactions only with write.caching.
@@ -72,6 +73,7 @@ func TestPurgeSurvivesAPowerCut(t *testing.T) {
 
 // The controller may replace a leader that has lost power by a follower that has lost power too. Its own restart must not end the wait.
 func TestFormerLeaderIsAwaitedAfterAPowerCut(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{Nodes: 3, Voters: 1, SeparateRoles: true}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("wages", [][]int32{{2, 3}})
 		c.Produce("wages", "paid")

@@ -206,6 +206,7 @@ func TestCompactionIsSteeredByTopicConfigs(t *testing.T) {
 // A million commits to a handful of keys leave a small log, and a coordinator
 // that is loaded fast.
 func TestMillionCommitsLeaveASmallLog(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		const partitions, clients = 50, 4
 		requests, segmentBytes := testutil.Size[int64](1600, 20_000), testutil.Size[int64](1<<20, 4<<20)

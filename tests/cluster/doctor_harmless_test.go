@@ -115,6 +115,7 @@ func TestDeploymentsOfMembersWithOneClientID(t *testing.T) {
 }
 
 func TestSinkThatCommitsRarely(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "first")

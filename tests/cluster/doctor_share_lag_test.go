@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // shareWorker joins the share group billing, which reads the topic orders from its start.
@@ -37,6 +38,7 @@ func (c doctorCluster) finishExcept(worker *kgo.Client, records int, released ..
 }
 
 func TestLagOfAShareGroup(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	withDoctor(t, doctorNodes(3, "share.coordinator.state.topic.num.partitions=3"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 3)
 		c.produce(c.Client(), "orders", 5)

@@ -44,6 +44,7 @@ func sendToHost(t *testing.T, n *clustertest.Node, method, address, host string,
 }
 
 func TestBothHTTPPortsResistDNSRebinding(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	const (
 		foreign      = "other.example:1"

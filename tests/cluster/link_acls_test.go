@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/retry"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The topic a moves in the first stage of a migration, and b in the second. In between, ACLs are removed in both clusters.
@@ -119,6 +120,7 @@ func TestEntriesComeBeforeTheirTopics(t *testing.T) {
 
 // What was copied with a right would be out of date at the switch.
 func TestNoSwitchAfterARightIsLost(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		on   *kadm.ACLBuilder

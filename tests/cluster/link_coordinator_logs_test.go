@@ -111,6 +111,7 @@ func TestGroupsAreFoundByEitherRule(t *testing.T) {
 }
 
 func TestNoSwitchWithGroupsThatWouldNotBeFound(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	t.Parallel()
 	one, asKafka, unsigned := splitName("warehouse-east-")
 	other, _, otherUnsigned := splitName("warehouse-west-")

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // burst mutes a connection for 40 s under the quota of limitLink, which is far beyond the timeout of produceRequest.
@@ -47,6 +48,7 @@ func (f *forwarding) exceedQuota() {
 }
 
 func TestForwardingObeysTheQuotaOfTheSource(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, play := range map[string]func(*forwarding){
 		"later batches wait, and are written once and in their order": func(f *forwarding) {
 			f.exceedQuota()

@@ -144,6 +144,7 @@ func (f *forwardingForUsers) stopsBob() {
 }
 
 func TestNothingIsForwardedForAUserThatTheSourceHasDeleted(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, deleteBob := range map[string]func(*forwardingForUsers){
 		"while the link runs": func(f *forwardingForUsers) {
 			f.deleteCredential(f.source, "bob", metadata.ScramSHA512)

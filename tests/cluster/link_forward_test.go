@@ -384,6 +384,7 @@ func TestRoundTripsOfForwarding(t *testing.T) {
 }
 
 func TestForwardingHasBoundedMemory(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newForwarding(t, c, "max.message.bytes=100")
 		f.produceDelay.Store(int64(time.Minute))

@@ -132,6 +132,7 @@ func (f *forwarding) fetchAt(offset int64) kmsg.FetchResponseTopicPartition {
 }
 
 func TestMovedConsumerSkipsNothingOfATopicThatIsCreatedAgain(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, play := range map[string]func(*forwarding){
 		"a running consumer is out of range, and either reset leads to the first record": func(f *forwarding) {
 			f.createAgain("x", "y", "z")

@@ -36,6 +36,7 @@ func (f *following) snapshotOf(from *memstore.Store, disk *vfs.Mem) func() node.
 }
 
 func TestSourceFromADiskSnapshot(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, tc := range []struct {
 		written []string
 		// restartsBefore and restartsAfter raise the source's leader epoch before the lost records and after the new records.
@@ -89,6 +90,7 @@ func TestSourceFromADiskSnapshot(t *testing.T) {
 
 // The source's batch is larger than the mirror's, so it fits only into a response that has no other batch before it.
 func TestEveryPartitionIsComparedWithItsSource(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	const partitions = 6
 	for differing := range int32(partitions) {
 		clustertest.RunCase(t, fmt.Sprint(differing), clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // replaceableSource returns a function that stops the source, and starts another at the same advertised address.
@@ -141,6 +142,7 @@ func (f *following) configure(n *clustertest.Node, topic string, settings ...str
 }
 
 func TestNoCutoverWithoutWhatARestoreBringsBack(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for name, change := range map[string]func(*following){
 		"deleted records": func(f *following) { f.deleteAtSource("orders", 1) },
 		"compacted records": func(f *following) {

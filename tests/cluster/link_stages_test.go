@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // afterFirstStage has moved the topic a, and left b at the source. Each has three records, of which the group both has read one.
@@ -79,6 +80,7 @@ func TestMigrationInStages(t *testing.T) {
 
 // A consumer that has begun at the end of the mirror topic keeps that position in its memory, whether or not it has committed.
 func TestCutoverWaitsForConsumersOfAMirrorTopic(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, commits := range []bool{false, true} {
 		t.Run(fmt.Sprint("commits=", commits), func(t *testing.T) {
 			inEachCutover(t, func(t *testing.T, f *following, cutover follow.SwitchRequest) {

@@ -439,6 +439,7 @@ func TestCommitOfAFormerProducerIDIsRepaired(t *testing.T) {
 
 // A history that is sent to another broker has only a producer's last 1,024 transactions.
 func TestCommitIsRepairedAfterManyLaterTransactions(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 		c := newCutCluster(t, cluster, false)
 		c.startProducer()

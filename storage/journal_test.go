@@ -337,6 +337,30 @@ func TestFollowersLogIsReadyForTheJournalAfterAWhile(t *testing.T) {
 	r.checkPowerCuts()
 }
 
+// A process that is killed between the write and the fsync of a release leaves a first page that is erased only in the page cache.
+func TestPowerCutBringsNoFileOfAKilledProcessBack(t *testing.T) {
+	r := newJournalRig(t, 1, 1<<20)
+	r.appendAndSync(0)
+	r.m.dirs[0].journal.Erase()
+	r.appendAndSync(0) // in the second file, with a later generation than the next process begins with
+	r.faulty.SetRule(func(op vfs.Op) *vfs.Fault {
+		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, journal.Files[1]) {
+			return &vfs.Fault{Err: syscall.EINTR}
+		}
+		return nil
+	})
+	r.m.dirs[0].journal.Erase()
+	r.m.unlock()
+
+	var err error
+	r.m, err = openJournaled(r.mem, 1<<20)
+	must(t, err)
+	r.logs = r.m.Logs()
+	must(t, r.logs[0].Flush())
+	r.appendAndSync(0)
+	r.checkPowerCuts()
+}
+
 func TestStartAfterAKillWritesNoOldTailAgain(t *testing.T) {
 	for _, c := range []struct {
 		caching, rewrites bool

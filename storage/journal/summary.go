@@ -259,12 +259,7 @@ func (j *Journal) TakeOver(s *Summary) error {
 			return err
 		}
 	}
-	// The older file goes first, because the newer one may have a truncation of its records.
-	for _, found := range s.found {
-		f := &journalFile{name: found.name}
-		if i := slices.Index(Files[:], path.Base(found.name)); i >= 0 {
-			f = &j.files[i]
-		}
+	for _, f := range j.olderFirst(s.found) {
 		if err := f.invalidateFound(j.opts.Dir.FS); err != nil {
 			return fmt.Errorf("take the journal out of use: %w", err)
 		}
@@ -278,4 +273,22 @@ func (j *Journal) TakeOver(s *Summary) error {
 	}
 	j.marked.Store(false)
 	return nil
+}
+
+// olderFirst returns the files that a power cut could leave in use. A newer file may have a truncation of an older file's records. A file that
+// looks unused counts as the oldest, because its release may have ended before the fsync.
+func (j *Journal) olderFirst(found []foundFile) (files []*journalFile) {
+	for i := range j.files {
+		if f := &j.files[i]; f.used > 0 && !slices.ContainsFunc(found, func(other foundFile) bool { return other.name == f.name }) {
+			files = append(files, f)
+		}
+	}
+	for _, other := range found {
+		f := &journalFile{name: other.name}
+		if i := slices.Index(Files[:], path.Base(other.name)); i >= 0 {
+			f = &j.files[i]
+		}
+		files = append(files, f)
+	}
+	return files
 }

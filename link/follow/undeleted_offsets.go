@@ -21,11 +21,27 @@ func (d *linkCoordinator) endMirrors(ctx context.Context, link *metadata.Link, v
 		f.obstacle("", "An undeleted topic is not copied until the offsets of the moved groups can be read: %v", err)
 		return
 	}
+	d.warnOfDroppedOffsets(ctx, link, view, ended)
 	d.send(ctx, link, ended, f)
 	for _, group := range slices.Sorted(maps.Keys(positions)) {
 		_, behind := d.o.LocalGroup(ctx, group) // its coordinator must have seen the deletion, or it keeps the old offsets
 		if err := errors.Join(behind, d.o.Adopt(ctx, positions[group])); err != nil {
 			f.addProblem("", "The moved group %q may have lost its offsets in an undeleted topic, so check them: %v", group, err)
+		}
+	}
+}
+
+// warnOfDroppedOffsets names the moved groups of the topics that another has replaced. A source that does not name an undeleted topic's
+// predecessor makes that look the same.
+func (d *linkCoordinator) warnOfDroppedOffsets(ctx context.Context, link *metadata.Link, view *source.View, ended []metadata.SourceTopic) {
+	for _, t := range ended {
+		if !t.Replaced || d.mirrored[t.Name].isContinuedBy(view.Topics[t.Name]) {
+			continue
+		}
+		positions, err := d.movedPositions(ctx, link, map[string]metadata.ID{t.Name: t.ID})
+		if len(positions) > 0 || err != nil {
+			d.o.Log.Warn().Err(err).Str("topic", t.Name).Strs("groups", slices.Sorted(maps.Keys(positions))).
+				Msg("the source has replaced a topic, so each moved group loses its offsets in it; reset them if the topic was undeleted")
 		}
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,6 +58,9 @@ func TestMovedGroupKeepsItsOffsetOnlyInASuccessorOfItsTopic(t *testing.T) {
 				f.here.Await("the new mirror topic", func(img *metadata.Image) bool { return img.TopicByID(id) != nil })
 			}
 			f.wantFirstOffset("orders", test.want)
+			if lines := c.Logged("loses its offsets"); strings.Contains(strings.Join(lines, ""), "billing") != (test.want < 0) {
+				t.Errorf("the log has %q", lines)
+			}
 			all, err := kmsg.NewPtrMetadataRequest().RequestWith(f.ctx, f.client(f.source))
 			f.must(err)
 			for _, topic := range all.Topics {

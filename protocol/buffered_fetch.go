@@ -8,4 +8,6 @@ type BufferedFetch struct {
 	*kmsg.FetchRequest
 	// Buffer may be overwritten and replaced by a larger one. The response's records may be part of it.
 	Buffer *[]byte
+	// Waiting asks also for the records that wait for their delay.
+	Waiting bool
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/broker/access"
 	"github.com/gregor-broker/gregor/internal/apiname"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -25,9 +26,11 @@ const viewerClientID = "gregor-console"
 // with the permissions of a viewer. This broker checks the permissions, because the other brokers
 // see only this broker's identity. The response belongs to the caller.
 func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Request) (resp kmsg.Response, _ error) {
-	buffer := new([]byte)
+	buffer, clientID, forPeer := new([]byte), viewerClientID, req
 	if fetch, ok := req.(protocol.BufferedFetch); ok {
-		req, buffer = fetch.FetchRequest, fetch.Buffer
+		if req, buffer = fetch.FetchRequest, fetch.Buffer; fetch.Waiting {
+			clientID = delayed.ReadingWaiting(clientID)
+		}
 	}
 	api := b.API(req.Key())
 	if api == nil || !api.Serves(req.GetVersion()) {
@@ -35,7 +38,7 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 	}
 	r := b.NewRequest()
 	defer r.Release()
-	r.Header.Key, r.Header.Version, r.Header.ClientID = req.Key(), req.GetVersion(), viewerClientID
+	r.Header.Key, r.Header.Version, r.Header.ClientID = req.Key(), req.GetVersion(), clientID
 	r.Conn = &ConnInfo{Listener: b.interBroker, Address: who.Address, RemoteHost: who.Address.String(), Principal: who.Principal.String(), Groups: who.Groups}
 	r.Body, r.Principal, r.Ctx, r.Draining = req, who.Principal, ctx, ctx
 	r.change = b.changeOf(r)
@@ -48,7 +51,12 @@ func (b *Broker) AskFor(ctx context.Context, who Viewer, node int32, req kmsg.Re
 		if b.Peers == nil {
 			return nil, kerr.BrokerNotAvailable
 		}
-		next = func(b *Broker, r *Request) (kmsg.Response, error) { return b.Peers.Request(r.Ctx, node, r.Body) }
+		next = func(b *Broker, r *Request) (kmsg.Response, error) {
+			if clientID != viewerClientID { // only the wrapper says that waiting records are wanted
+				return b.Peers.Request(r.Ctx, node, forPeer)
+			}
+			return b.Peers.Request(r.Ctx, node, r.Body)
+		}
 	}
 	if api.decode != nil { // the hot requests, whose gates know only what came off the wire
 		gate = gateRecords

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/internal/backoff"
+	"github.com/gregor-broker/gregor/internal/delayed"
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -139,7 +140,13 @@ func (p *Peers) Request(ctx context.Context, id int32, req kmsg.Request) (kmsg.R
 }
 
 func (p *Peers) request(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-	c := p.take(id)
+	var c *Conn
+	release := p.give
+	if fetch, ok := req.(protocol.BufferedFetch); ok && fetch.Waiting { // that needs another client id than the idle connections have
+		c, release = p.Conn(id, delayed.ReadingWaiting(p.opts.ClientID)), func(c *Conn) { c.Close() }
+	} else {
+		c = p.take(id)
+	}
 	frame, err := c.Do(ctx, req, nil)
 	if err != nil {
 		c.Close()
@@ -150,7 +157,7 @@ func (p *Peers) request(ctx context.Context, id int32, req kmsg.Request) (kmsg.R
 		c.Close()
 		return nil, fmt.Errorf("response of broker %d: %w", id, err)
 	}
-	p.give(c)
+	release(c)
 	return resp, nil
 }
 

@@ -35,6 +35,9 @@ type Reader struct {
 	committed bool
 	// hasEnd is set by ReadsToAnEnd.
 	hasEnd bool
+	// connect is set by ChecksGaps. hasGaps has the topics in which a gap has proved harmless.
+	connect func(context.Context) (*kgo.Client, error)
+	hasGaps map[string]bool
 	// only are the partitions that are read, nil for whole topics.
 	only []int32
 	// deleted are the topics that Poll waits for.
@@ -266,9 +269,7 @@ func (r *Reader) poll(ctx context.Context, most int) ([]*kgo.Record, error) {
 	for topic := range gone {
 		r.readRecreated(topic)
 	}
-	if r.hasEnd {
-		failed = cmp.Or(r.dropMisplaced(ctx, fetches), failed)
-	}
+	failed = cmp.Or(r.dropMisplaced(ctx, fetches), failed)
 	return fetches.Records(), failed
 }
 

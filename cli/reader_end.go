@@ -50,20 +50,20 @@ func (r *Reader) Progressed() time.Time {
 	return r.progressed
 }
 
-// dropMisplaced removes the records whose offsets lie beyond their log. No checksum covers a batch's first offset.
+// dropMisplaced removes the records whose offsets lie beyond their log, or in another batch. No checksum covers a batch's first offset.
 func (r *Reader) dropMisplaced(ctx context.Context, fetches kgo.Fetches) (err error) {
 	for _, fetch := range fetches {
 		for _, topic := range fetch.Topics {
 			for i := range topic.Partitions {
-				err = cmp.Or(err, r.dropMisplacedIn(ctx, topic.Topic, &topic.Partitions[i]))
+				err = cmp.Or(err, r.dropAfterOverlap(ctx, topic.Topic, &topic.Partitions[i]), r.dropBeyondEnd(ctx, topic.Topic, &topic.Partitions[i]))
 			}
 		}
 	}
 	return err
 }
 
-func (r *Reader) dropMisplacedIn(ctx context.Context, topic string, p *kgo.FetchPartition) error {
-	if len(p.Records) == 0 || p.Records[len(p.Records)-1].Offset < p.HighWatermark {
+func (r *Reader) dropBeyondEnd(ctx context.Context, topic string, p *kgo.FetchPartition) error {
+	if !r.hasEnd || len(p.Records) == 0 || p.Records[len(p.Records)-1].Offset < p.HighWatermark {
 		return nil
 	}
 	// Apache Kafka reports the high watermark from before its read, so the records may only be new.

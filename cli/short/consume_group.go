@@ -109,7 +109,7 @@ func (c *reading) inGroup(ctx context.Context, props cli.Properties, topics []st
 	if c.holdsPartitions {
 		opts = append(opts, kgo.BlockRebalanceOnPoll())
 	}
-	r, err := cli.NewReader(props, c.dial(ctx, props), nil, opts...)
+	r, err := c.newReader(ctx, props, opts...)
 	if err != nil {
 		return err
 	}

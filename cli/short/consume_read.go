@@ -80,11 +80,15 @@ func (c *reading) selection() (selection, error) {
 	return selected, err
 }
 
-func (c *reading) dial(ctx context.Context, props cli.Properties) func(...kgo.Opt) (*kgo.Client, error) {
-	return func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
+func (c *reading) newReader(ctx context.Context, props cli.Properties, opts ...kgo.Opt) (*cli.Reader, error) {
+	r, err := cli.NewReader(props, func(opts ...kgo.Opt) (_ *kgo.Client, err error) {
 		c.client, err = c.connect(ctx, props, append(opts, fetchSizeOptions(props)...)...)
 		return c.client, err
+	}, c.only, opts...)
+	if err == nil {
+		r.ChecksGaps(func(ctx context.Context) (*kgo.Client, error) { return c.connect(ctx, props) })
 	}
+	return r, err
 }
 
 func (c *reading) between(ctx context.Context, props cli.Properties, starts map[cli.TopicPartition]int64, ends records.Ends) error {
@@ -113,7 +117,7 @@ func (c *reading) between(ctx context.Context, props cli.Properties, starts map[
 		return nil
 	}
 	// Markers of transactions are at the end of a partition, too: they have to be seen.
-	r, err := cli.NewReader(props, c.dial(ctx, props), c.only, kgo.ConsumePartitions(assigned), kgo.KeepControlRecords())
+	r, err := c.newReader(ctx, props, kgo.ConsumePartitions(assigned), kgo.KeepControlRecords())
 	if err != nil {
 		return err
 	}

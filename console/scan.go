@@ -79,6 +79,8 @@ type scan struct {
 	mu    sync.Mutex
 	held  int64 // unpacked, in all buffers
 	moved bool
+	// readsWaiting lets fetch return the records that are not due.
+	readsWaiting bool
 }
 
 // stream is one partition of a scan.
@@ -100,6 +102,8 @@ type stream struct {
 	spare   []entry
 	fetched []byte
 	held    int64
+	// batchEnd is the offset after the batch that was read last, or 0.
+	batchEnd int64
 	// window is how many offsets are read at a time backwards.
 	window int64
 	// tooLarge are the offsets of the batches that were left out, because they decompress to too much.

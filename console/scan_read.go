@@ -27,6 +27,8 @@ const (
 	bucketWait = 250 * time.Millisecond
 )
 
+var errDamagedOffset = errors.New("a batch has a damaged offset")
+
 var errHeld = errors.New("the records of all partitions together take too much memory; choose one partition")
 
 var (
@@ -128,7 +130,10 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []ent
 			if err != nil {
 				return records, reached, size, err
 			}
-			batches, size = rest, size+len(batch)
+			if reached == t.batchEnd && batch.BaseOffset() < reached { // soundBatches sees only one response
+				return records, reached, size, errDamagedOffset
+			}
+			batches, size, t.batchEnd = rest, size+len(batch), batch.LastOffset()+1
 			held, mostUnpacked := 0, int(memory/2)
 			records, held, err = unpack(records, batch, least, to, mostUnpacked)
 			if errors.Is(err, protocol.ErrTooLarge) {
@@ -148,7 +153,7 @@ func (s *scan) window(t *stream, least, from, to int64, most int) (records []ent
 
 // fetch returns batches from an offset on, and nothing only if there are none before end. It waits for records that are in the bucket.
 func (s *scan) fetch(of partition, offset, end int64, most int, buffer *[]byte) ([]byte, error) {
-	req := protocol.BufferedFetch{FetchRequest: fetchRequest(of, offset, most), Buffer: buffer}
+	req := protocol.BufferedFetch{FetchRequest: fetchRequest(of, offset, most), Buffer: buffer, Waiting: s.readsWaiting}
 	for {
 		resp, err := s.fetchPartition(of, req)
 		if err != nil {
@@ -183,7 +188,7 @@ func soundBatches(resp *kmsg.FetchResponseTopicPartition) ([]byte, error) {
 		}
 		switch isDamaged := overlaps || batch.LastOffset() >= resp.HighWatermark; {
 		case isDamaged && size == 0:
-			return nil, errors.New("a batch has a damaged offset")
+			return nil, errDamagedOffset
 		case isDamaged:
 			return resp.RecordBatches[:size], nil
 		}

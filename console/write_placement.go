@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 
@@ -10,16 +11,18 @@ import (
 )
 
 // partitionFor returns the form's partition, or else the one in which the topic's producers would put the key.
-func (v *visit) partitionFor(t *metadata.Topic, key []byte) (_ int32, err error) {
+func (v *visit) partitionFor(t *metadata.Topic, key []byte) (int32, error) {
 	if v.trimmed("p") != "" {
 		return v.partitionNumber(t.Name)
 	}
 	partitioner, partitions := records.Java, int32(len(t.Partitions))
 	if key != nil && partitions > 1 && v.reads(t.Name) {
-		if partitioner, err = v.sampleKeys(t).ForWrite(v.configOf(t).Compact); err != nil {
+		placement, err := v.sampleKeys(t).ForWrite(v.configOf(t).Compact, nil)
+		if err := cmp.Or(err, placement.Check(key)); err != nil {
 			return 0, fmt.Errorf("The topic is compacted, and %w, so the key could keep its old value in another partition. "+
 				"Search for the key, and enter its partition.", err)
 		}
+		partitioner = placement.Partitioner
 	}
 	if id, ok := partitioner.Of(key, partitions); ok {
 		return id, nil
@@ -27,14 +30,15 @@ func (v *visit) partitionFor(t *metadata.Topic, key []byte) (_ int32, err error)
 	return rand.Int32N(partitions), nil //nolint:gosec // any will do
 }
 
-// sampleKeys lacks the keys of waiting records, which the console does not read. A compacted topic has none.
+// sampleKeys includes the waiting records, of which no page shows anything.
 func (v *visit) sampleKeys(t *metadata.Topic) *records.KeySample {
 	s := v.open(scanPlan{partitions: partitionsOf(t)})
 	s.until = v.site.o.Now().Add(brokerTimeout / 2) // the write needs time too
 	logs := map[int32]span{}
 	for _, stream := range s.streams {
 		if !stream.lacksOffsets {
-			logs[stream.ID] = span{Start: stream.start, End: stream.end}
+			logs[stream.ID] = stream.log
+			s.readsWaiting = s.readsWaiting || stream.log.Waiting > 0
 		}
 	}
 	source := records.KeySource{
@@ -42,7 +46,7 @@ func (v *visit) sampleKeys(t *metadata.Topic) *records.KeySample {
 		Logs:       func([]int32) map[int32]span { return logs },
 		Each:       func(ids []int32, read func(int, int32)) { overlap.Limited(readers, ids, read) },
 		Fetch: func(id int32, offset int64) ([]byte, error) {
-			return s.fetch(partition{t.Name, id}, offset, s.streams[id].end, records.SampledFetch, new([]byte))
+			return s.fetch(partition{t.Name, id}, offset, logs[id].End, records.SampledFetch, new([]byte))
 		},
 	}
 	sample, _ := records.SampleKeys(source) // the sample knows that it is incomplete

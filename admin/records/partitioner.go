@@ -54,6 +54,12 @@ func (p *Partitioner) Of(key []byte, partitions int32) (int32, bool) {
 	return int32(p.hash(key) % uint32(partitions)), true
 }
 
+// puts reports whether the hash of a key selects a given one of some partitions.
+func (p *Partitioner) puts(key []byte, partition, partitions int32) bool {
+	hashed, ok := p.Of(key, partitions)
+	return ok && hashed == partition
+}
+
 // murmur2 drops the sign bit, as Java's producer does.
 func murmur2(key []byte) uint32 {
 	const seed, m, r = 0x9747b28c, 0x5bd1e995, 24

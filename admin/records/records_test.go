@@ -35,7 +35,7 @@ func TestWriteTakesTheHashThatFits(t *testing.T) {
 	sampleOf := func(writers ...*Partitioner) *KeySample {
 		s := SampleOfNewTopic(3)
 		for _, by := range writers {
-			placed(by, 20, 3, s.Add)
+			placed(by, 20, 3, s.add)
 		}
 		return s
 	}
@@ -52,10 +52,10 @@ func TestWriteTakesTheHashThatFits(t *testing.T) {
 		"mixed":      {sampleOf(librdkafka, sarama), Java, ErrNoHashFits},
 		"unread":     {UnreadSample(), Java, ErrKeysUnread},
 	} {
-		if got, err := c.sample.ForWrite(false); got != c.want || err != nil {
+		if got, err := c.sample.ForWrite(false, nil); got.Partitioner != c.want || err != nil {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
-		if got, err := c.sample.ForWrite(true); err != c.compacted || err == nil && got != c.want {
+		if got, err := c.sample.ForWrite(true, nil); err != c.compacted || err == nil && got.Partitioner != c.want {
 			t.Errorf("%s, compacted: %v, %v", name, got, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestSampleHasTheNewestKeys(t *testing.T) {
 	check := func(what string, source KeySource, want *Partitioner, wantErr error) {
 		t.Helper()
 		sample, _ := SampleKeys(source)
-		if got, err := sample.Partitioner(); got != want || err != wantErr {
+		if got, err := sample.proven(), sample.Doubt(); got != want || err != wantErr {
 			t.Errorf("%s: %v, %v", what, got, err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestSampleHasTheNewestKeys(t *testing.T) {
 	placed(sarama, 300, 2, add)
 	check("after a change of the library", sourceOf(logs...), sarama, nil)
 
-	gap := make([]string, 2*sampledOffsets)
+	gap := make([]string, 2*sampledKeys)
 	check("before a gap", sourceOf(slices.Concat(logs[0][len(logs[0])-30:], gap), gap), sarama, nil)
 
 	source := sourceOf(logs...)
@@ -143,7 +143,7 @@ func TestSampleAsksForManyPartitionsOnlyIfFewHaveRecords(t *testing.T) {
 		spans := source.Logs
 		source.Logs = func(ids []int32) map[int32]Span { asked += len(ids); return spans(ids) }
 		sample, err := SampleKeys(source)
-		if got, _ := sample.Partitioner(); got != librdkafka || asked != want || err != nil {
+		if got := sample.proven(); got != librdkafka || asked != want || err != nil {
 			t.Errorf("%d keys: %v after the offsets of %d partitions, %v", keys, got, asked, err)
 		}
 	}
@@ -154,8 +154,8 @@ func FuzzSampleKeys(f *testing.F) {
 	f.Fuzz(func(t *testing.T, batches []byte) {
 		source := sourceOf(make([]string, 5), nil)
 		source.Fetch = func(int32, int64) ([]byte, error) { return batches, nil }
-		if sample, err := SampleKeys(source); err != nil && sample.IsEmpty() {
-			t.Errorf("the topic counts as empty after %v", err)
+		if sample, err := SampleKeys(source); err != nil && sample.whole {
+			t.Errorf("the topic counts as read after %v", err)
 		}
 	})
 }

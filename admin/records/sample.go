@@ -1,65 +1,106 @@
 package records
 
 import (
-	"errors"
+	"cmp"
+	"math"
 	"slices"
 )
 
 // KeySample compares keys that a topic has with the default partitioners of the client libraries, which hash differently.
 type KeySample struct {
 	partitions int32
-	hasKeys    bool
-	fitting    []*Partitioner
-	// complete says that the newest keys were read from all partitions that SampleKeys wanted.
-	complete bool
+	// seen has the partitions of each key, and places counts them all. So a busy key weighs no more than a quiet one.
+	seen   map[string][]int32
+	places int
+	// misses counts the places that a partitioner does not explain.
+	misses map[*Partitioner]int
+	// complete says that the newest keys were read from all partitions that SampleKeys wanted, and whole that the topic has no other keys.
+	complete, whole bool
 }
+
+const (
+	// placesPerStray is how rare the records must be that somebody has placed by hand, or with another library.
+	placesPerStray = 20
+	// negligibleChance needs 10 keys in 2 partitions, 7 in 3, 4 in 6, and 2 in 32.
+	negligibleChance = 1.0 / 1000
+)
 
 // SampleOfNewTopic is the sample of a topic without records.
 func SampleOfNewTopic(partitions int32) *KeySample {
-	return &KeySample{partitions: partitions, fitting: defaultPartitioners(), complete: true}
+	return &KeySample{partitions: partitions, seen: map[string][]int32{}, misses: map[*Partitioner]int{}, complete: true, whole: true}
 }
 
 // UnreadSample is the sample of a topic about which nothing is known.
-func UnreadSample() *KeySample { return &KeySample{fitting: defaultPartitioners()} }
+func UnreadSample() *KeySample { return &KeySample{} }
 
-// Add drops the partitioners that would have put a key into another partition. Libraries differ in whether they hash an empty key.
-func (s *KeySample) Add(key []byte, partition int32) {
-	if len(key) == 0 || s.partitions == 1 {
+func (s *KeySample) add(key []byte, partition int32) {
+	if !showsHash(key, s.partitions) || slices.Contains(s.seen[string(key)], partition) {
 		return
 	}
-	s.hasKeys = true
-	s.fitting = slices.DeleteFunc(s.fitting, func(p *Partitioner) bool {
-		hashed, _ := p.Of(key, s.partitions)
-		return hashed != partition
-	})
+	s.seen[string(key)] = append(s.seen[string(key)], partition)
+	s.places++
+	for _, p := range defaultPartitioners() {
+		if !p.puts(key, partition, s.partitions) {
+			s.misses[p]++
+		}
+	}
 }
 
-// IsEmpty says that the topic is known to have no keys that show a partitioner.
-func (s *KeySample) IsEmpty() bool { return s.complete && !s.hasKeys }
+// showsHash leaves out the empty key, because libraries differ in whether they hash it.
+func showsHash(key []byte, partitions int32) bool { return len(key) > 0 && partitions > 1 }
 
-// The reasons for which it is unknown where a key belongs.
-var (
-	ErrNoHashFits = errors.New("no known partitioner explains the partitions of its newest keys")
-	ErrKeysUnread = errors.New("its newest keys cannot be read now")
-)
-
-// Partitioner returns the most common partitioner that fits the keys, so that a key goes where its other records are.
-func (s *KeySample) Partitioner() (*Partitioner, error) {
-	switch {
-	case len(s.fitting) == 0:
-		return nil, ErrNoHashFits
-	case !s.hasKeys && !s.complete:
-		return nil, ErrKeysUnread
-	}
-	return s.fitting[0], nil
+// fitting returns the partitioners that explain nearly all places: the best first, and among equals the most common.
+func (s *KeySample) fitting() []*Partitioner {
+	all := slices.DeleteFunc(defaultPartitioners(), func(p *Partitioner) bool { return s.misses[p] > max(1, s.places/placesPerStray) })
+	slices.SortStableFunc(all, func(a, b *Partitioner) int { return cmp.Compare(s.misses[a], s.misses[b]) })
+	return all
 }
 
-// ForWrite is Partitioner with Java's as the fallback. A compacted topic has no fallback, because a key would keep its old value in
-// another partition for ever.
-func (s *KeySample) ForWrite(isCompacted bool) (*Partitioner, error) {
-	p, err := s.Partitioner()
-	if err != nil && !isCompacted {
-		return Java, nil //nolint:nilerr // the fallback
+// proven returns the partitioner that fits best, or nil if an unrelated hash could well do the same by chance.
+func (s *KeySample) proven() *Partitioner {
+	fitting := s.fitting()
+	if len(fitting) == 0 {
+		return nil
 	}
-	return p, err
+	// Such a hash hits a place with a probability of 1/partitions, and any of the places may be the ones that it misses.
+	misses := s.misses[fitting[0]]
+	logChance := -float64(s.places-misses) * math.Log(float64(max(s.partitions, 1)))
+	for i := range misses {
+		logChance += math.Log(float64(s.places-i) / float64(i+1))
+	}
+	if math.Exp(logChance) >= negligibleChance {
+		return nil
+	}
+	return fitting[0]
+}
+
+// isUndecided reports whether more keys could tell the partitioners apart.
+func (s *KeySample) isUndecided() bool {
+	fitting := s.fitting()
+	return len(fitting) > 1 || len(fitting) == 1 && s.proven() == nil
+}
+
+// keepingSeen returns p, except that a key stays where it was seen if p would put it elsewhere.
+func (s *KeySample) keepingSeen(p *Partitioner) *Partitioner {
+	strays := map[string]uint32{}
+	for key, partitions := range s.seen {
+		if s.isStray(p, []byte(key)) {
+			strays[key] = uint32(partitions[0])
+		}
+	}
+	if len(strays) == 0 {
+		return p
+	}
+	return &Partitioner{Name: p.Name, hashes: p.hashes, hash: func(key []byte) uint32 {
+		if partition, isStray := strays[string(key)]; isStray {
+			return partition
+		}
+		return p.hash(key)
+	}}
+}
+
+// isStray reports whether a key was seen, but never in the partition that p gives it.
+func (s *KeySample) isStray(p *Partitioner, key []byte) bool {
+	seen := s.seen[string(key)]
+	return len(seen) > 0 && !slices.ContainsFunc(seen, func(partition int32) bool { return p.puts(key, partition, s.partitions) })
 }

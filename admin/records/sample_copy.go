@@ -15,30 +15,39 @@ var (
 // It has no fallback, because a copy promises that each key stays in one partition, with its records in order.
 type CopyPlacement struct {
 	source, target *KeySample
+	// ofSource explain each key of the source, without exception. ofTarget fit the target, the best first.
+	ofSource, ofTarget []*Partitioner
 	// keepsKeys says that a key whose bytes stay the same belongs in the partition with the same number.
 	keepsKeys bool
 	// found is nil until a key needs a hash.
 	found *Partitioner
 }
 
-// NewCopyPlacement takes complete samples, and goes on adding keys to them.
+// NewCopyPlacement takes complete samples.
 func NewCopyPlacement(source, target *KeySample) *CopyPlacement {
-	areBothUnknown := len(source.fitting)+len(target.fitting) == 0
-	return &CopyPlacement{source: source, target: target, keepsKeys: source.partitions == target.partitions && (!target.hasKeys || areBothUnknown)}
+	c := &CopyPlacement{source: source, target: target, ofTarget: target.fitting()}
+	c.ofSource = slices.DeleteFunc(defaultPartitioners(), func(p *Partitioner) bool { return source.misses[p] > 0 })
+	c.keepsKeys = source.partitions == target.partitions && (target.places == 0 || len(c.ofSource)+len(c.ofTarget) == 0)
+	return c
+}
+
+// Decision returns the partitioner that the copy has used so far, or else whether it has decided to keep the partitions.
+func (c *CopyPlacement) Decision() (_ *Partitioner, keepsPartitions bool) {
+	return c.found, c.found == nil && c.keepsKeys
 }
 
 // Partitioner takes a key and its partition in the source, and returns nil if the record keeps its partition. keyChanges says that the
 // key gets another schema id.
 func (c *CopyPlacement) Partitioner(key []byte, partition int32, keyChanges bool) (*Partitioner, error) {
 	// If no hash explains the source, no hash is better for a key with a new id.
-	if c.keepsKeys && (!keyChanges || len(c.source.fitting) == 0) {
+	if c.keepsKeys && (!keyChanges || len(c.ofSource) == 0) {
 		return nil, nil
 	}
-	if len(c.target.fitting) == 0 {
+	if len(c.ofTarget) == 0 {
 		return nil, ErrNoHashFits
 	}
 	// The sample has only the newest keys, and older ones may be from before the source got more partitions.
-	if c.source.Add(key, partition); len(c.source.fitting) == 0 {
+	if c.ofSource = explaining(c.ofSource, key, partition, c.source.partitions); len(c.ofSource) == 0 {
 		return nil, ErrSourceIsMixed
 	}
 	if c.found == nil {
@@ -47,20 +56,30 @@ func (c *CopyPlacement) Partitioner(key []byte, partition int32, keyChanges bool
 	return c.found, nil
 }
 
+func explaining(all []*Partitioner, key []byte, partition, partitions int32) []*Partitioner {
+	return slices.DeleteFunc(all, func(p *Partitioner) bool { return showsHash(key, partitions) && !p.puts(key, partition, partitions) })
+}
+
 // choose takes the target's partitioner, or among several the one that also explains the source. It returns nil as long as all of them
 // leave the record in its partition.
 func (c *CopyPlacement) choose(key []byte, partition int32, keyChanges bool) (*Partitioner, error) {
-	candidates := slices.DeleteFunc(slices.Clone(c.target.fitting), func(p *Partitioner) bool { return !slices.Contains(c.source.fitting, p) })
-	if len(candidates) > 1 && !keyChanges && c.source.partitions == c.target.partitions {
-		c.target.Add(key, partition)
+	if c.found = c.target.proven(); c.found != nil {
+		return c.found, nil
+	}
+	candidates := slices.DeleteFunc(slices.Clone(c.ofTarget), func(p *Partitioner) bool { return !slices.Contains(c.ofSource, p) })
+	if len(candidates) > 1 && !keyChanges && c.source.partitions == c.target.partitions && !c.target.isStray(candidates[0], key) {
+		c.ofTarget = explaining(c.ofTarget, key, partition, c.target.partitions)
 		return nil, nil
 	}
 	if len(candidates) == 0 {
-		candidates = c.target.fitting
+		candidates = c.ofTarget
 	}
-	if len(candidates) > 1 && c.target.partitions > 1 {
+	// If the source does not decide, the target's few keys are enough for Java's hash, but for no other.
+	isJava := candidates[0] == Java && (len(candidates) == 1 || c.target.misses[Java] < c.target.misses[candidates[1]])
+	isOfSource := len(candidates) == 1 && len(c.ofSource) == 1 && candidates[0] == c.ofSource[0]
+	if !isJava && !isOfSource && c.target.partitions > 1 {
 		return nil, ErrSeveralHashesFit
 	}
-	c.found = candidates[0]
+	c.found = c.target.keepingSeen(candidates[0])
 	return c.found, nil
 }

@@ -2,8 +2,8 @@ package records
 
 import "slices"
 
-// ImportSample has the first keys of an import, with the partitions that they had in their source. It chooses the partitioner of an empty
-// topic, so that the source's producers find their keys there. The zero value is empty.
+// ImportSample has the first keys of an import, with the partitions that they had in their source. It chooses the partitioner of a topic
+// that shows none, so that the source's producers find their keys there.
 type ImportSample struct{ partitionOf map[string]int32 }
 
 const (
@@ -28,9 +28,9 @@ func (s *ImportSample) Add(key []byte, partition int32) (wantsMore bool) {
 func (s *ImportSample) Partitioner(targetPartitions int32) *Partitioner {
 	sameCount := SampleOfNewTopic(targetPartitions)
 	for key, partition := range s.partitionOf {
-		sameCount.Add([]byte(key), partition)
+		sameCount.add([]byte(key), partition)
 	}
-	if p, err := sameCount.Partitioner(); err == nil {
+	if p := sameCount.proven(); p != nil {
 		return p
 	}
 	all := defaultPartitioners()

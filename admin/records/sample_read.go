@@ -15,8 +15,8 @@ const (
 	SampledPartitions = 16
 	// SampledFetch is the size for KeySource.Fetch.
 	SampledFetch = 64 << 10
-	// sampledOffsets and about sampledBytes are read of a partition.
-	sampledOffsets, sampledBytes = 100, 1 << 20
+	// sampledKeys different keys or about sampledBytes end a read in a partition. The first read takes as many offsets as keys.
+	sampledKeys, sampledBytes = 100, 1 << 20
 	// largestSampledBatch limits a batch after decompression.
 	largestSampledBatch = 32 << 20
 )
@@ -32,20 +32,43 @@ type KeySource struct {
 	Each func(partitions []int32, read func(index int, partition int32))
 }
 
-// SampleKeys reads a topic's newest keys. With an error, the sample has the keys that could be read.
+// SampleKeys reads a topic's newest keys. If these do not tell the partitioners apart, as when a few keys are busy, it also reads the oldest,
+// which compaction has left once each. With an error, the sample has the keys that could be read.
 func SampleKeys(topic KeySource) (*KeySample, error) {
 	logs, knowsAll := topic.filledLogs()
-	filled := slices.Sorted(maps.Keys(logs))
-	keys, errs := make([][][]byte, len(filled)), make([]error, len(filled))
-	topic.Each(filled, func(i int, partition int32) { keys[i], errs[i] = topic.newestKeys(partition, logs[partition]) })
-	s, err := SampleOfNewTopic(topic.Partitions), cmp.Or(errs...)
-	for i, partition := range filled {
-		for _, key := range keys[i] {
-			s.Add(key, partition)
+	newest, older := map[int32]Span{}, map[int32]Span{}
+	for partition, log := range logs {
+		tail := max(log.Start, log.End-sampledKeys)
+		if newest[partition] = (Span{Start: tail, End: log.End}); log.Start < tail {
+			older[partition] = Span{Start: log.Start, End: tail}
 		}
+	}
+	s := SampleOfNewTopic(topic.Partitions)
+	s.whole = knowsAll && (len(logs) < SampledPartitions || len(logs) == int(topic.Partitions))
+	err := topic.addKeys(s, newest)
+	if len(older) > 0 && err == nil && s.isUndecided() {
+		err = topic.addKeys(s, older)
+	} else if len(older) > 0 {
+		s.whole = false
 	}
 	s.complete = err == nil && knowsAll
 	return s, err
+}
+
+func (t KeySource) addKeys(s *KeySample, ranges map[int32]Span) error {
+	partitions := slices.Sorted(maps.Keys(ranges))
+	reads, errs := make([]keyRead, len(partitions)), make([]error, len(partitions))
+	t.Each(partitions, func(i int, partition int32) {
+		reads[i] = keyRead{left: ranges[partition], keys: map[string]bool{}}
+		errs[i] = t.read(partition, &reads[i])
+	})
+	for i, partition := range partitions {
+		s.whole = s.whole && reads[i].left.Count() <= 0
+		for key := range reads[i].keys {
+			s.add([]byte(key), partition)
+		}
+	}
+	return cmp.Or(errs...)
 }
 
 // filledLogs returns the first partitions that have records. Most topics have some in each, so it asks for the others only if it must.
@@ -71,48 +94,55 @@ func (t KeySource) filledLogs() (filled map[int32]Span, knowsAll bool) {
 	return filled, knowsAll
 }
 
-// newestKeys has an element for each record, also for one without a key.
-func (t KeySource) newestKeys(partition int32, log Span) ([][]byte, error) {
-	tail := max(log.Start, log.End-sampledOffsets)
-	keys, err := t.keysIn(partition, tail, log.End)
-	if len(keys) == 0 && err == nil { // compaction or an undelete has left a gap at the end
-		return t.keysIn(partition, log.Start, tail)
-	}
-	return keys, err
+// keyRead has the keys that were read in a partition, and the offsets that were not.
+type keyRead struct {
+	keys map[string]bool
+	left Span
 }
 
-func (t KeySource) keysIn(partition int32, from, to int64) (keys [][]byte, _ error) {
-	for next, size := from, 0; next < to && size < sampledBytes && len(keys) < sampledOffsets; {
-		batches, err := t.Fetch(partition, next)
-		if err != nil || len(batches) == 0 {
-			return keys, err
+func (r *keyRead) isOver() bool { return r.left.Count() <= 0 || len(r.keys) >= sampledKeys }
+
+func (t KeySource) read(partition int32, r *keyRead) error {
+	for size := 0; !r.isOver() && size < sampledBytes; {
+		asked := r.left.Start
+		batches, err := t.Fetch(partition, asked)
+		if err != nil {
+			return err
 		}
-		asked := next
+		if len(batches) == 0 {
+			r.left.Start = r.left.End
+		}
 		for batch := range protocol.Batches(batches) {
-			if keys, err = appendKeys(keys, batch, from, to); err != nil {
-				return keys, fmt.Errorf("offset %d of partition %d: %w", batch.BaseOffset(), partition, err)
+			if err := r.take(batch); err != nil {
+				return fmt.Errorf("offset %d of partition %d: %w", batch.BaseOffset(), partition, err)
 			}
-			if next = max(next, batch.LastOffset()+1); next >= to || len(keys) >= sampledOffsets {
-				break
+			if r.isOver() {
+				return nil
 			}
 		}
-		if size += len(batches); next == asked {
-			return keys, fmt.Errorf("offset %d of partition %d: the batch is damaged, or has an old format", next, partition)
+		if size += len(batches); r.left.Start == asked {
+			return fmt.Errorf("offset %d of partition %d: the batch is damaged, or has an old format", asked, partition)
 		}
 	}
-	return keys, nil
+	return nil
 }
 
-// appendKeys copies the keys of [from, to), so that the batch is not held in memory.
-func appendKeys(keys [][]byte, batch protocol.Batch, from, to int64) ([][]byte, error) {
-	if batch.IsControl() {
-		return keys, nil
-	}
-	r := batch.Records(largestSampledBatch)
-	for record := range r.WithoutHeaders {
-		if offset := batch.BaseOffset() + int64(record.OffsetDelta); from <= offset && offset < to && len(keys) < sampledOffsets {
-			keys = append(keys, slices.Clone(record.Key))
+func (r *keyRead) take(batch protocol.Batch) error {
+	if !batch.IsControl() {
+		all := batch.Records(largestSampledBatch)
+		for record := range all.WithoutHeaders {
+			if offset := batch.BaseOffset() + int64(record.OffsetDelta); offset < r.left.Start || offset >= r.left.End || r.keys[string(record.Key)] {
+				continue
+			}
+			if r.isOver() {
+				return nil
+			}
+			r.keys[string(record.Key)] = true
+		}
+		if err := all.Err(); err != nil {
+			return err
 		}
 	}
-	return keys, r.Err()
+	r.left.Start = max(r.left.Start, min(batch.LastOffset()+1, r.left.End))
+	return nil
 }

@@ -145,7 +145,7 @@ func (c *copying) run(ctx context.Context) error {
 	}
 	err = cmp.Or(c.delivery.close(ctx), err)
 	stopProgress()
-	if err == nil && c.search != nil && !c.search.found && !c.follow {
+	if err == nil && c.search != nil && !c.search.found && !c.follow && !c.allowed.has(unknownKeys) {
 		err = errors.New(c.search.describeAbsence("give --key-format long, int or hex"))
 	}
 	if c.delivery.producer == nil {

@@ -13,7 +13,7 @@ const (
 	sameTopic        doubt = "same-topic"
 )
 
-var copyDoubts = []string{string(expiredRecords), string(missingValues), string(openTransactions), string(sameTopic)}
+var copyDoubts = []string{string(expiredRecords), string(missingValues), string(openTransactions), string(sameTopic), string(unknownKeys)}
 
 // check rejects a record whose copy would not last, or would not mean the same.
 func (c *copying) check(r *recordjson.Record) error {

@@ -26,6 +26,8 @@ type placement struct {
 	// inferred is nil until a record has a key. told says that the user knows its partitioner.
 	inferred *records.CopyPlacement
 	told     bool
+	// hasFailed says that inferred could not place a key.
+	hasFailed bool
 }
 
 func (p *placement) addFlags(cmd *cobra.Command) {
@@ -83,6 +85,7 @@ func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool)
 	}
 	found, err := p.inferred.Partitioner(from.Key, from.Partition, keyChanges)
 	if err != nil {
+		p.hasFailed = true
 		return nil, p.explain(err)
 	}
 	if found != nil && !p.told && p.target.partitions > 1 {
@@ -90,6 +93,20 @@ func (p *placement) find(ctx context.Context, from *kgo.Record, keyChanges bool)
 		p.target.flags.tellPartitioner(found)
 	}
 	return found, nil
+}
+
+// option returns what makes another run place the keys as this one has. It would decide anew, now that the target has keys.
+func (p *placement) option() string {
+	if p.inferred == nil || p.hasFailed { // the user has chosen, or has to choose
+		return ""
+	}
+	switch found, keeps := p.inferred.Decision(); {
+	case keeps:
+		return " --keep-partitions"
+	case found != nil && p.target.partitions > 1:
+		return " --partitioner " + found.Name
+	}
+	return ""
 }
 
 const placementHint = "Add --keep-partitions, or the --partitioner of the target's producers"

@@ -49,14 +49,20 @@ func (c *copying) tellPositions(ctx context.Context, starts, ends, open map[cli.
 }
 
 func (c *copying) optionsToContinue(tp cli.TopicPartition, next, end int64) string {
-	if c.group != "" {
+	placing := c.placement.option()
+	if c.group != "" && placing != "" {
+		return "the same command with" + placing
+	} else if c.group != "" {
 		return "the same command"
 	}
 	options := fmt.Sprintf("--append -p %d --from %d", tp.Partition, next)
 	if c.to != "" {
 		options += fmt.Sprintf(" --to %d", end)
 	}
-	return options
+	if c.search != nil {
+		options += " --allow " + string(unknownKeys)
+	}
+	return options + placing
 }
 
 // positions may be called when the delivery is closed. Records of one partition go to several of the target, so later records than a lost

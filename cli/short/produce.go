@@ -254,7 +254,7 @@ func (p *producer) send(ctx context.Context, to *delivery, r *recordjson.Record,
 	if hasNewID := key != nil && !bytes.Equal(key, r.Key.Bytes); hasNewID || !p.readsRecords() {
 		named = -1 // no partition has this key yet, or the input names none
 	}
-	if err := cmp.Or(p.checkAge(ctx, to, r.Time), p.checkPartition(ctx, to, r, named)); err != nil {
+	if err := cmp.Or(p.checkKey(r.Key.Bytes), p.checkAge(ctx, to, r.Time), p.checkPartition(ctx, to, r, named)); err != nil {
 		return err
 	}
 	return to.send(ctx, toKafka(r), from)

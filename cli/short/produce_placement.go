@@ -21,6 +21,8 @@ type keyPlacement struct {
 	// partitioner is read by the client. It stays the same once isChosen is set.
 	partitioner atomic.Pointer[records.Partitioner]
 	isChosen    bool
+	// inferred is what the topic's keys have shown, if they were read.
+	inferred records.WritePlacement
 	// partitions is how many the topic has, or 0 until that matters.
 	partitions int32
 	// moved counts the records of another topic whose keys get another partition.
@@ -52,21 +54,31 @@ func (p *producer) choosePartitioner(ctx context.Context, to *delivery, imported
 		return nil
 	}
 	settings := to.producer.Settings(ctx)
-	chosen, err := sample.ForWrite(settings.IsCompacted())
+	inferred, err := sample.ForWrite(settings.IsCompacted(), imported)
 	if err != nil {
-		return errors.Join(fmt.Errorf("%s is compacted, and %w, so the key could keep its old value in another partition\n"+
-			"Add the --partitioner of the topic's producers, or -p", p.topic, err), unread)
+		return errors.Join(p.explainUnplaced(err), unread)
 	}
-	if _, doubt := sample.Partitioner(); doubt != nil && len(settings) == 0 {
+	if doubt := sample.Doubt(); doubt != nil && len(settings) == 0 {
 		fmt.Fprintf(p.session.Err, "warning: %s may be compacted, and %v, so keys are hashed as in Java; --partitioner chooses the hash\n", p.topic, doubt)
 	}
-	if sample.IsEmpty() && imported != nil {
-		chosen = imported().Partitioner(k.partitions)
-	}
-	if k.partitioner.Store(chosen); chosen != records.Java {
-		p.tellPartitioner(chosen)
+	k.inferred = inferred
+	if k.partitioner.Store(inferred.Partitioner); inferred.Name != records.Java.Name {
+		p.tellPartitioner(inferred.Partitioner)
 	}
 	return nil
+}
+
+// checkKey rejects a key that could miss its old value.
+func (p *producer) checkKey(key []byte) error {
+	if err := p.placement.inferred.Check(key); err != nil {
+		return p.explainUnplaced(err)
+	}
+	return nil
+}
+
+func (p *producer) explainUnplaced(cause error) error {
+	return fmt.Errorf("%s is compacted, and %w, so the key could keep its old value in another partition\n"+
+		"Add the --partitioner of the topic's producers, or -p", p.topic, cause)
 }
 
 func (f *flags) tellPartitioner(chosen *records.Partitioner) {

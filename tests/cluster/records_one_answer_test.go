@@ -197,22 +197,29 @@ func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 	for name, c := range map[string]struct {
 		batch, at int64
 		bit       byte
+		// more is how many records a batch has besides its first.
+		more int
 	}{
-		"an offset far too high":   {50, lastOfOffset - 2, 1},
-		"an offset a bit too high": {50, lastOfOffset, 4},
-		"an offset too low":        {50, lastOfOffset, 16},
-		"the last offset too high": {99, lastOfOffset - 2, 1},
-		"the last offset too low":  {99, lastOfOffset, 1},
-		"a length beyond the file": {50, lastOfLength - 2, 16},
-		"a length a bit too long":  {50, lastOfLength, 128},
-		"the last length":          {99, lastOfLength - 2, 16},
+		"an offset far too high":   {50, lastOfOffset - 2, 1, 0},
+		"an offset a bit too high": {50, lastOfOffset, 4, 0},
+		"an offset too low":        {50, lastOfOffset, 16, 0},
+		"the last offset too high": {99, lastOfOffset - 2, 1, 0},
+		"the last offset too low":  {99, lastOfOffset, 1, 0},
+		"into the next batch":      {5, lastOfOffset, 4, 9},
+		"into the previous batch":  {5, lastOfOffset, 2, 9},
+		"a length beyond the file": {50, lastOfLength - 2, 16, 0},
+		"a length a bit too long":  {50, lastOfLength, 128, 0},
+		"the last length":          {99, lastOfLength - 2, 16, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFrontEnds(t, func(t *testing.T, f frontEnds) {
 				f.run("", "topic create orders copied -p 1")
-				client := f.Client(kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
+				client := f.Client(kgo.DefaultProduceTopic("orders"), kgo.ManualFlushing())
 				for range batches {
-					f.check(client.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
+					for range 1 + c.more {
+						client.Produce(t.Context(), kgo.StringRecord("x"), nil)
+					}
+					f.check(client.Flush(t.Context()))
 				}
 				segment, err := f.Disk(1).Open(clustertest.LogDir + "/orders-0/00000000000000000000.log")
 				f.check(err)
@@ -228,6 +235,10 @@ func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 
 				for _, line := range []string{"consume orders", "consume orders -g readers", "copy orders copied", "copy orders copied -g copiers"} {
 					f.fails("", line, "orders")
+				}
+				if c.more > 0 { // each response has one batch
+					f.fails("", "consume orders -X fetch.max.bytes=1 -X max.partition.fetch.bytes=1", "damaged")
+					f.fails("", "consume orders -g readers", "orders")
 				}
 				if status, file := f.Node(1).Do(http.MethodGet, "/ui/topics/orders/download", ""); status != http.StatusBadGateway && !strings.Contains(file, `"incomplete":true`) {
 					t.Errorf("the download has %d lines, and no error", strings.Count(file, "\n"))
@@ -443,6 +454,59 @@ func TestSecondCopyIsRejected(t *testing.T) {
 		f.run("", "topic create later -p 1 -c delivery.delay.ms=1h")
 		f.run("", "copy orders later --new-timestamps")
 		f.fails("", "copy orders later --new-timestamps", "later has up to 2 records already")
+	})
+}
+
+func TestCopyWarnsThatANewGroupBeginsAtTheStart(t *testing.T) {
+	withFrontEnds(t, func(t *testing.T, f frontEnds) {
+		f.run("", "produce orders a b")
+		f.run("", "topic create empty")
+		f.run("", "copy orders copied")
+		f.fails("", "copy orders copied", "a new group begins at the start")
+		for _, c := range []struct {
+			options string
+			warns   bool
+		}{{"copied -g new", true}, {"copied -g new", false}, {"copied -g late --from end", false}, {"copied -g meant --append", false}, {"empty -g first", false}} {
+			_, says, err := f.try("", "copy orders "+c.options)
+			if err != nil || strings.Contains(says, "has no offsets") != c.warns {
+				t.Errorf("%s: %v, %s", c.options, err, says)
+			}
+		}
+	})
+}
+
+func TestLinesOfAnInterruptedCopyCanBeFollowed(t *testing.T) {
+	withFrontEnds(t, func(t *testing.T, f frontEnds) {
+		f.run("", "topic create grown plain -p 2")
+		f.run("", "topic create wider -p 5")
+		f.run(customers(40, "%s:old"), "produce grown -k :")
+		f.run("", "topic alter grown -p 4")
+		f.run(customers(40, "%s:new"), "produce grown -k : --partitioner murmur2")
+		f.run(customers(40, "%s:v")+strings.Repeat("customer1:v\n", 9), "produce plain -k : --partitioner consistent_random")
+		for _, c := range []struct {
+			target, command, option string
+			records                 int
+		}{
+			{"kept", "copy grown kept", "--keep-partitions", 80},
+			{"wider", "copy plain wider", "--partitioner consistent_random", 49},
+			{"one", "copy plain one --key customer1", "--allow unknown-keys", 10},
+		} {
+			ctx, interrupt := context.WithTimeout(t.Context(), 4500*time.Millisecond)
+			var says strings.Builder
+			s := commandtest.Session(f.Machine)
+			s.Err = &says
+			err := commandtest.Execute(ctx, s, append(strings.Fields(c.command), "--rate", "1", "-b", f.Node(1).Addr(""))...)
+			if interrupt(); err == nil {
+				t.Fatalf("%s has finished", c.command)
+			}
+			f.has(says.String(), c.option)
+			for _, options := range regexp.MustCompile(`--append .*`).FindAllString(says.String(), -1) {
+				f.run("", c.command+" "+options)
+			}
+			if got := strings.Count(f.run("", "consume "+c.target), "\n"); got != c.records {
+				t.Errorf("%s has %d records after\n%s", c.target, got, &says)
+			}
+		}
 	})
 }
 

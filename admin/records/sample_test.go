@@ -1,0 +1,117 @@
+package records
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// keyWhere returns a key whose partitions by Java and by librdkafka meet a condition.
+func keyWhere(prefix string, partitions int32, meets func(java, librdkafka int32) bool) (key []byte, byJava, byLibrdkafka int32) {
+	for i := 0; ; i++ {
+		key = fmt.Append(nil, prefix, i)
+		byJava, _ = Java.Of(key, partitions)
+		if byLibrdkafka, _ = librdkafka.Of(key, partitions); meets(byJava, byLibrdkafka) {
+			return key, byJava, byLibrdkafka
+		}
+	}
+}
+
+func differ(a, b int32) bool { return a != b }
+
+// wantPlace takes -1 for a rejection.
+func wantPlace(t *testing.T, what string, s *KeySample, isCompacted bool, key []byte, want int32) {
+	t.Helper()
+	w, err := s.ForWrite(isCompacted, nil)
+	got, _ := w.Of(key, s.partitions)
+	if err != nil || w.Check(key) != nil {
+		got = -1
+	}
+	if got != want {
+		t.Errorf("%s: %s goes to partition %d, want %d (%v)", what, key, got, want, err)
+	}
+}
+
+func TestHowManyKeysProveAHash(t *testing.T) {
+	for partitions, enough := range map[int32]int{2: 10, 3: 7, 6: 4, 32: 2} {
+		for keys, want := range map[int]*Partitioner{enough - 1: nil, enough: librdkafka} {
+			s := SampleOfNewTopic(partitions)
+			for range 50 { // a repeated key proves nothing
+				placed(librdkafka, keys, partitions, s.add)
+			}
+			if got := s.proven(); got != want {
+				t.Errorf("%d keys in %d partitions prove %v", keys, partitions, got)
+			}
+		}
+	}
+}
+
+func TestFewKeysStayWhereTheyAreAndChooseNoHash(t *testing.T) {
+	probe, _, byHand := keyWhere("probe", 3, differ)
+	other, byJava, _ := keyWhere("other", 3, differ)
+	s, imported := SampleOfNewTopic(3), &ImportSample{}
+	s.add(probe, byHand)
+	for _, isCompacted := range []bool{false, true} {
+		wantPlace(t, "the same key", s, isCompacted, probe, byHand)
+		wantPlace(t, "another key", s, isCompacted, other, byJava)
+	}
+	if imported.Add(probe, byHand); imported.Partitioner(3) != Java {
+		t.Error("an import of one key chooses the hash")
+	}
+	placed(sarama, 30, 3, func(key []byte, partition int32) { imported.Add(key, partition) })
+	if w, err := s.ForWrite(true, func() *ImportSample { return imported }); w.Name != sarama.Name || err != nil {
+		t.Errorf("an import after a single record takes %s: %v", w.Name, err)
+	}
+}
+
+func TestStrayRecords(t *testing.T) {
+	stray, byJava, byHash := keyWhere("stray", 3, differ)
+	other, _, ofOther := keyWhere("other", 3, differ)
+	s := SampleOfNewTopic(3)
+	placed(librdkafka, 50, 3, s.add)
+	s.add(stray, byJava)
+	wantPlace(t, "not compacted", s, false, stray, byHash)
+	wantPlace(t, "its only value", s, true, stray, byJava)
+	s.whole = false
+	wantPlace(t, "perhaps not its only value", s, true, stray, -1)
+	wantPlace(t, "another key", s, true, other, ofOther)
+	s.add(stray, byHash)
+	wantPlace(t, "in both partitions", s, true, stray, byHash)
+	placed(Java, 10, 3, s.add)
+	wantPlace(t, "many strays", s, true, other, -1)
+}
+
+func TestSampleLooksBehindBusyKeys(t *testing.T) {
+	quiet, byJava, byHash := keyWhere("quiet", 2, differ)
+	busy, logs := make([][]string, 2), make([][]string, 2)
+	placed(librdkafka, 50, 2, func(key []byte, partition int32) { logs[partition] = append(logs[partition], string(key)) })
+	for partition := range int32(2) {
+		key, _, _ := keyWhere(strings.Repeat("busy", 2000), 2, func(a, b int32) bool { return a == partition && b == partition })
+		busy[partition] = slices.Repeat([]string{string(key)}, 1000)
+	}
+	sampleOf := func(a, b [][]string) (_ *KeySample, fetches int) {
+		source := sourceOf(slices.Concat(a[0], b[0]), slices.Concat(a[1], b[1]))
+		fetch := source.Fetch
+		source.Fetch = func(id int32, offset int64) ([]byte, error) { fetches++; return fetch(id, offset) }
+		s, err := SampleKeys(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s, fetches
+	}
+	s, _ := sampleOf(logs, busy)
+	wantPlace(t, "older keys", s, true, quiet, byHash)
+	if _, fetches := sampleOf(busy, logs); fetches != 2*sampledKeys {
+		t.Errorf("%d records were read, although the newest decide", fetches)
+	}
+	s, fetches := sampleOf(busy, busy)
+	if fetches > 5*sampledKeys {
+		t.Errorf("%d records were read", fetches)
+	}
+	wantPlace(t, "beyond the bound", s, true, quiet, -1)
+	wantPlace(t, "beyond the bound, not compacted", s, false, quiet, byJava)
+	wantPlace(t, "a busy key", s, true, []byte(busy[1][0]), 1)
+	s, _ = sampleOf([][]string{busy[0][:100], nil}, [][]string{busy[0][:50], nil})
+	wantPlace(t, "read whole", s, true, quiet, byJava)
+}

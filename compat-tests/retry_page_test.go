@@ -52,7 +52,7 @@ gregor produce orders.dead -H attempts=3 -H error=none poison
 ` + strings.Repeat(fencedBlocks(t, retryPage, "bash")[0], 2) + "gregor consume orders -o json\n"
 	expectMatches(t, runPage(t, t.TempDir(), gregorDirectory(t), script),
 		`\nagain\n`, `delivery\.delay\.ms=1000\n`, `dead: ada@example.com\ndead: nobody\ndead: bob@example.com\n`,
-		`1 record written to orders\n3 records written to jobs\n0 records written to orders\n0 records written to jobs\n`,
+		`1 record written to orders\nwarning: jobs .* replay has no offsets .*\n3 records written to jobs\n0 records written to orders\n0 records written to jobs\n`,
 		`"offset":3,.*"value":"poison"(,"headers":\[\])?}`)
 }
 

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"net/http"
 
-
 	"github.com/gregor-broker/gregor/broker"
 	"github.com/gregor-broker/gregor/coordinator/group"
 	"github.com/gregor-broker/gregor/metrics"

@@ -23,6 +23,8 @@ const (
 	placesPerStray = 20
 	// negligibleChance needs 10 keys in 2 partitions, 7 in 3, 4 in 6, and 2 in 32.
 	negligibleChance = 1.0 / 1000
+	// smallChance needs 5 keys in 2 partitions, 3 in 3, and 2 in 5. fairChance needs 2 keys, or more if one of them is a stray.
+	smallChance, fairChance = 1.0 / 20, 0.3
 )
 
 // SampleOfNewTopic is the sample of a topic without records.
@@ -56,22 +58,35 @@ func (s *KeySample) fitting() []*Partitioner {
 	return all
 }
 
-// proven returns the partitioner that fits best, or nil if an unrelated hash could well do the same by chance.
-func (s *KeySample) proven() *Partitioner {
-	fitting := s.fitting()
-	if len(fitting) == 0 {
-		return nil
-	}
+// chance is the probability that an unrelated hash explains as many places as p.
+func (s *KeySample) chance(p *Partitioner) float64 {
 	// Such a hash hits a place with a probability of 1/partitions, and any of the places may be the ones that it misses.
-	misses := s.misses[fitting[0]]
-	logChance := -float64(s.places-misses) * math.Log(float64(max(s.partitions, 1)))
-	for i := range misses {
+	logChance := -float64(s.places-s.misses[p]) * math.Log(float64(max(s.partitions, 1)))
+	for i := range s.misses[p] {
 		logChance += math.Log(float64(s.places-i) / float64(i+1))
 	}
-	if math.Exp(logChance) >= negligibleChance {
-		return nil
+	return math.Exp(logChance)
+}
+
+// proven returns the partitioner that fits best, or nil if an unrelated hash could well do the same by chance.
+func (s *KeySample) proven() *Partitioner {
+	if fitting := s.fitting(); len(fitting) > 0 && s.chance(fitting[0]) < negligibleChance {
+		return fitting[0]
 	}
-	return fitting[0]
+	return nil
+}
+
+// likeliest is how writes, imports and copies choose among fitting partitioners. They take the best unless it may be so by chance, and
+// else Java's. A single key may have been placed by hand, and so may the one key that Java's hash misses if it fits.
+func (s *KeySample) likeliest(fitting []*Partitioner) *Partitioner {
+	limit := fairChance
+	if slices.Contains(fitting, Java) {
+		limit = smallChance
+	}
+	if len(fitting) > 0 && s.places > 1 && s.chance(fitting[0]) < limit {
+		return fitting[0]
+	}
+	return Java
 }
 
 // isUndecided reports whether more keys could tell the partitioners apart.

@@ -60,26 +60,29 @@ func explaining(all []*Partitioner, key []byte, partition, partitions int32) []*
 	return slices.DeleteFunc(all, func(p *Partitioner) bool { return showsHash(key, partitions) && !p.puts(key, partition, partitions) })
 }
 
-// choose takes the target's partitioner, or among several the one that also explains the source. It returns nil as long as all of them
-// leave the record in its partition.
+// choose takes the target's likeliest partitioner. If another explains the target as well, it prefers those that also explain the source,
+// and returns nil as long as all of them leave the record in its partition.
 func (c *CopyPlacement) choose(key []byte, partition int32, keyChanges bool) (*Partitioner, error) {
-	if c.found = c.target.proven(); c.found != nil {
-		return c.found, nil
+	candidates := c.ofTarget
+	isTied := func() bool {
+		return len(candidates) > 1 && c.target.misses[candidates[0]] == c.target.misses[candidates[1]]
 	}
-	candidates := slices.DeleteFunc(slices.Clone(c.ofTarget), func(p *Partitioner) bool { return !slices.Contains(c.ofSource, p) })
-	if len(candidates) > 1 && !keyChanges && c.source.partitions == c.target.partitions && !c.target.isStray(candidates[0], key) {
-		c.ofTarget = explaining(c.ofTarget, key, partition, c.target.partitions)
-		return nil, nil
+	found := c.target.likeliest(candidates)
+	common := slices.DeleteFunc(slices.Clone(candidates), func(p *Partitioner) bool { return !slices.Contains(c.ofSource, p) })
+	if len(common) > 0 && (found != candidates[0] || isTied()) {
+		if len(common) > 1 && !keyChanges && c.source.partitions == c.target.partitions && !c.target.isStray(common[0], key) {
+			c.ofTarget = explaining(c.ofTarget, key, partition, c.target.partitions)
+			return nil, nil
+		}
+		if candidates, found = common, common[0]; len(c.ofSource) > 1 {
+			found = c.target.likeliest(common)
+		}
 	}
-	if len(candidates) == 0 {
-		candidates = c.ofTarget
-	}
-	// If the source does not decide, the target's few keys are enough for Java's hash, but for no other.
-	isJava := candidates[0] == Java && (len(candidates) == 1 || c.target.misses[Java] < c.target.misses[candidates[1]])
-	isOfSource := len(candidates) == 1 && len(c.ofSource) == 1 && candidates[0] == c.ofSource[0]
-	if !isJava && !isOfSource && c.target.partitions > 1 {
+	if isTied() && c.target.partitions > 1 {
 		return nil, ErrSeveralHashesFit
 	}
-	c.found = c.target.keepingSeen(candidates[0])
+	if c.found = found; c.target.proven() == nil {
+		c.found = c.target.keepingSeen(found)
+	}
 	return c.found, nil
 }

@@ -27,17 +27,20 @@ func (s *ImportSample) Add(key []byte, partition int32) (wantsMore bool) {
 // source has, so the target's number is tried first.
 func (s *ImportSample) Partitioner(targetPartitions int32) *Partitioner {
 	sameCount := SampleOfNewTopic(targetPartitions)
+	var highest int32
 	for key, partition := range s.partitionOf {
 		sameCount.add([]byte(key), partition)
-	}
-	if p := sameCount.proven(); p != nil {
-		return p
+		highest = max(highest, partition)
 	}
 	all := defaultPartitioners()
-	if i := slices.IndexFunc(all, s.fitsSomeCount); i >= 0 && len(s.partitionOf) >= keysForAnyCount {
+	switch i := slices.IndexFunc(all, s.fitsSomeCount); {
+	case sameCount.proven() != nil:
+	case i >= 0 && len(s.partitionOf) >= keysForAnyCount:
 		return all[i]
+	case highest == 0: // the source may have a single partition
+		return Java
 	}
-	return Java
+	return sameCount.likeliest(sameCount.fitting())
 }
 
 // fitsSomeCount uses that the source's number of partitions divides the difference between each key's hash and its partition.

@@ -115,3 +115,59 @@ func TestSampleLooksBehindBusyKeys(t *testing.T) {
 	s, _ = sampleOf([][]string{busy[0][:100], nil}, [][]string{busy[0][:50], nil})
 	wantPlace(t, "read whole", s, true, quiet, byJava)
 }
+
+func TestWriteImportAndCopyAgreeOnFewKeys(t *testing.T) {
+	for _, c := range []struct {
+		keys       int
+		partitions int32
+		by         *Partitioner
+	}{{5, 3, librdkafka}, {6, 3, librdkafka}, {8, 2, librdkafka}, {3, 6, librdkafka}, {5, 3, sarama}, {3, 3, Java}} {
+		s, imported := SampleOfNewTopic(c.partitions), &ImportSample{}
+		placed(c.by, c.keys, c.partitions, func(key []byte, partition int32) { s.add(key, partition); imported.Add(key, partition) })
+		what := fmt.Sprintf("%d keys of %s in %d partitions", c.keys, c.by.Name, c.partitions)
+		if w, err := s.ForWrite(true, nil); w.Partitioner != c.by || err != nil {
+			t.Errorf("%s: a write takes %s, %v", what, w.Name, err)
+		}
+		if got := imported.Partitioner(c.partitions); got != c.by {
+			t.Errorf("%s: an import takes %s", what, got.Name)
+		}
+		if got, err := NewCopyPlacement(SampleOfNewTopic(1), s).Partitioner([]byte("new"), 0, false); got != c.by {
+			t.Errorf("%s: a replay takes %v, %v", what, got, err)
+		}
+	}
+}
+
+func TestReplayFindsItsKeyWhereverOneHashIsBest(t *testing.T) {
+	for i := range 1000 {
+		by, partitions, target := defaultPartitioners()[i%3], int32(2+i%5), SampleOfNewTopic(int32(2+i%5))
+		var key []byte
+		var want int32
+		for k := range 1 + i%7 {
+			key = fmt.Append(nil, "tenant", i, "-", k)
+			want, _ = by.Of(key, partitions)
+			target.add(key, want)
+		}
+		isOpen := slices.ContainsFunc(defaultPartitioners(), func(p *Partitioner) bool { return p != by && target.misses[p] == 0 })
+		found, err := NewCopyPlacement(SampleOfNewTopic(1), target).Partitioner(key, 0, false)
+		if (err != nil) != isOpen || err == nil && !found.puts(key, want, partitions) {
+			t.Fatalf("%s of %s: %v, %v", key, by.Name, found, err)
+		}
+	}
+}
+
+func TestChanceDoesNotDisplaceJavasHash(t *testing.T) {
+	byHand, single := SampleOfNewTopic(3), &ImportSample{}
+	for _, prefix := range []string{"a", "b", "c"} {
+		key, _, _ := keyWhere(prefix, 3, func(java, librdkafka int32) bool { return java != 0 && (librdkafka == 0) != (prefix == "c") })
+		byHand.add(key, 0)
+		if prefix != "c" {
+			single.Add(key, 0)
+		}
+	}
+	if w, err := byHand.ForWrite(false, nil); w.Name != Java.Name || err != nil {
+		t.Errorf("two of three keys choose %s, %v", w.Name, err)
+	}
+	if got := single.Partitioner(3); got != Java {
+		t.Errorf("the export of a topic with one partition shows %s", got.Name)
+	}
+}

@@ -31,7 +31,7 @@ func (s *KeySample) Doubt() error {
 	return nil
 }
 
-// ForWrite takes the partitioner that the keys prove, else the one that an import shows, and else Java's. A compacted topic is not written
+// ForWrite takes the likeliest partitioner, or among few keys the one that an import shows. A compacted topic is not written
 // on a guess, because a key would keep its old value in another partition for ever. imported is nil unless the input names partitions.
 func (s *KeySample) ForWrite(isCompacted bool, imported func() *ImportSample) (WritePlacement, error) {
 	w := WritePlacement{Partitioner: Java, sample: s}
@@ -41,9 +41,8 @@ func (s *KeySample) ForWrite(isCompacted bool, imported func() *ImportSample) (W
 		return w, nil //nolint:nilerr // the fallback
 	}
 	proven, fitting := s.proven(), s.fitting()
-	if proven != nil {
-		w.Partitioner = proven
-	} else if s.whole && imported != nil {
+	w.Partitioner = s.likeliest(fitting)
+	if proven == nil && s.whole && imported != nil {
 		if shown := imported().Partitioner(s.partitions); slices.Contains(fitting, shown) {
 			w.Partitioner = shown
 		}

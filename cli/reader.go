@@ -35,9 +35,8 @@ type Reader struct {
 	committed bool
 	// hasEnd is set by ReadsToAnEnd.
 	hasEnd bool
-	// connect is set by ChecksGaps. hasGaps has the topics in which a gap has proved harmless.
-	connect func(context.Context) (*kgo.Client, error)
-	hasGaps map[string]bool
+	// gaps is set by ChecksGaps.
+	gaps *gapChecker
 	// only are the partitions that are read, nil for whole topics.
 	only []int32
 	// deleted are the topics that Poll waits for.
@@ -51,6 +50,8 @@ type Reader struct {
 	recreated map[string]bool
 	// next are the offsets from which partitions go on, where that is known.
 	next map[TopicPartition]int64
+	// intact are the offsets below which the gaps of partitions have proved harmless.
+	intact map[TopicPartition]int64
 	// progressed is when a position last moved.
 	progressed time.Time
 	// rebalancing says that a member has given up partitions, and does not know its new ones yet.
@@ -67,7 +68,7 @@ func NewReader(props Properties, dial func(opts ...kgo.Opt) (*kgo.Client, error)
 	r := &Reader{
 		made: make(chan struct{}), group: props["group.id"] != "", only: only,
 		assigned: map[TopicPartition]bool{}, heard: map[int32]time.Time{}, recreated: map[string]bool{},
-		next: map[TopicPartition]int64{}, committed: props["isolation.level"] == "read_committed",
+		next: map[TopicPartition]int64{}, intact: map[TopicPartition]int64{}, committed: props["isolation.level"] == "read_committed",
 	}
 	r.joining, r.joined = context.WithCancel(context.Background())
 	r.commits = r.group && !strings.EqualFold(props["enable.auto.commit"], "false")
@@ -88,6 +89,7 @@ func NewReader(props Properties, dial func(opts ...kgo.Opt) (*kgo.Client, error)
 // Close ends the reader. A member leaves its group.
 func (r *Reader) Close() {
 	leaveAndClose(r.client)
+	r.gaps.close()
 	r.joined()
 }
 
@@ -125,6 +127,7 @@ func (r *Reader) lost(_ context.Context, _ *kgo.Client, parts map[string][]int32
 		for _, id := range ids {
 			delete(r.assigned, TopicPartition{Topic: topic, Partition: id})
 			delete(r.next, TopicPartition{Topic: topic, Partition: id})
+			delete(r.intact, TopicPartition{Topic: topic, Partition: id})
 			r.rebalancing = true
 		}
 	}
@@ -310,6 +313,7 @@ func (r *Reader) isRecreated(topic string) bool {
 func (r *Reader) readRecreated(topic string) {
 	r.mu.Lock()
 	r.recreated[topic] = true
+	clear(r.intact)
 	r.mu.Unlock()
 	r.client.PurgeTopicsFromConsuming(topic)
 	if r.group {

@@ -248,6 +248,51 @@ func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 	}
 }
 
+func TestHarmlessGapsDoNotHideADamagedOffset(t *testing.T) {
+	t.Parallel()
+	const damaged, lastOfOffset = 264, 7 // a transaction takes 11 offsets
+	large := strings.Repeat("x", 10_000) // so that the first check does not reach the damage
+	for _, bit := range []byte{1, 8, 16, 32} {
+		t.Run(fmt.Sprint("bit ", bit), func(t *testing.T) {
+			withFrontEnds(t, func(t *testing.T, f frontEnds) {
+				f.run("", "topic create orders copied -p 1")
+				client := f.Client(kgo.TransactionalID("orders"), kgo.DefaultProduceTopic("orders"), kgo.ManualFlushing(),
+					kgo.ProducerBatchCompression(kgo.NoCompression()))
+				for i := range 31 {
+					f.check(client.BeginTransaction())
+					for range 10 {
+						client.Produce(t.Context(), kgo.StringRecord(large), nil)
+					}
+					f.check(client.Flush(t.Context()))
+					f.check(client.EndTransaction(t.Context(), i%10 != 1))
+				}
+				const singly = " -X fetch.max.bytes=1 -X max.partition.fetch.bytes=1" // the client itself compares the batches of a response
+				if got := strings.Count(f.run("", "consume orders"+singly), "\n"); got != 280 {
+					t.Errorf("the intact topic has %d records", got)
+				}
+				segment, err := f.Disk(1).Open(clustertest.LogDir + "/orders-0/00000000000000000000.log")
+				f.check(err)
+				defer segment.Close()
+				var header [12]byte
+				for at := int64(0); ; at += int64(len(header)) + int64(binary.BigEndian.Uint32(header[8:])) {
+					_, err = segment.ReadAt(header[:], at)
+					if f.check(err); binary.BigEndian.Uint64(header[:]) == damaged {
+						_, err = segment.WriteAt([]byte{header[lastOfOffset] ^ bit}, at+lastOfOffset)
+						f.check(err)
+						break
+					}
+				}
+				for _, line := range []string{"consume orders", "consume orders -g readers", "copy orders copied"} {
+					f.fails("", line+singly, "damaged")
+				}
+				if got := strings.Count(f.run("", "consume orders --to 220"+singly), "\n"); got != 180 {
+					t.Errorf("%d records come before the damage", got)
+				}
+			})
+		})
+	}
+}
+
 func TestMemberDoesNotEndWhileItsGroupRebalances(t *testing.T) {
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		f.run("", "topic create orders -p 2")

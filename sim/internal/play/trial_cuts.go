@@ -21,6 +21,9 @@ import (
 // trialCutPause bounds the cost of a machine's trial cuts.
 const trialCutPause = 400 * time.Millisecond
 
+// cutsPerCollection bounds the memory of the copies of disks.
+const cutsPerCollection = 25
+
 // planTrialCuts has trial cuts follow some of the disk's operations until the life ends, above all those that rename, truncate or remove.
 func (m *machine) planTrialCuts(l *life) (end func()) {
 	var next time.Time
@@ -85,6 +88,9 @@ func (m *machine) cutOnTrial() {
 		m.judgeTrialCut(p, logs.Log(p.name), m.batchesOn(untouched, p.h), m.batchesOn(disk, p.h))
 	}
 	m.s.count("trial power cuts")
+	if m.s.trialCuts++; m.s.trialCuts%cutsPerCollection == 0 {
+		world.CollectSoon()
+	}
 }
 
 func (m *machine) cutDuringOrAfterStart(disk *vfs.Mem) (left *vfs.Mem) {

@@ -18,6 +18,16 @@ import (
 // goroutines at moments that the seed does not decide.
 const collectEvery = 30 * time.Second
 
+var collectNow chan struct{}
+
+// CollectSoon is for work that leaves so much garbage that the process could reach its memory limit before the next collection.
+func CollectSoon() {
+	select {
+	case collectNow <- struct{}{}:
+	default:
+	}
+}
+
 // Run calls play in simulated time. Play has to end the program.
 func Run(seed uint64, play func()) {
 	if runtime.GOMAXPROCS(0) != 1 {
@@ -27,9 +37,13 @@ func Run(seed uint64, play func()) {
 	binary.BigEndian.PutUint64(key[:], seed)
 	crand.Reader = rand.NewChaCha8(key)
 	run(seed, func() {
+		collectNow = make(chan struct{}, 1)
 		go play()
 		for {
-			Sleep(collectEvery)
+			select {
+			case <-time.After(collectEvery):
+			case <-collectNow:
+			}
 			collect()
 		}
 	})

@@ -16,7 +16,7 @@ WEED ?= weed
 PKGS     ?= ./...
 # Many tests wait for elections and timeouts, so more of them run at a time than a small machine has
 # processors. Vet is part of `make lint`.
-TESTFLAGS ?= -vet=off -timeout 20m -p $(if $(GREGOR_TEST_FULL),4,3) -parallel 6
+TESTFLAGS ?= -vet=off $(if $(GREGOR_TEST_FULL),-timeout 50m -p 4,-timeout 20m -p 3) -parallel 6
 # With the default GOGC, tests that allocate much spend a third of their time on garbage collection. GOMEMLIMIT keeps three
 # linkers or test binaries, and the tests of the clients beside them, within 4 GB.
 FEWER_COLLECTIONS := GOGC=400 GOMEMLIMIT=1GiB

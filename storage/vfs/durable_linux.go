@@ -41,7 +41,7 @@ func (f *osFile) WriteDurably(p []byte, off int64) error {
 	return nil
 }
 
-// blockingPwrite is a system call like blockingFdatasync.
+// blockingPwrite is a system call like blockingSync.
 //
 //go:nosplit
 //go:norace

@@ -22,9 +22,18 @@ func openFile(name string, flag int) (*os.File, error) {
 }
 
 // syncFile uses fdatasync: it writes the size with the data and leaves only times behind.
-func syncFile(f *osFile) error {
+func syncFile(f *osFile) error { return syncWith(unix.SYS_FDATASYNC, f.fd) }
+
+func syncOpenDir(dir *os.File) error {
+	if err := syncWith(unix.SYS_FSYNC, dir.Fd()); err != nil {
+		return &fs.PathError{Op: "sync", Path: dir.Name(), Err: err}
+	}
+	return nil
+}
+
+func syncWith(call, fd uintptr) error {
 	for {
-		switch errno := blockingFdatasync(f.fd); errno {
+		switch errno := blockingSync(call, fd); errno {
 		case 0:
 			return nil
 		case unix.EINTR:
@@ -34,14 +43,15 @@ func syncFile(f *osFile) error {
 	}
 }
 
-// blockingFdatasync tells the Go runtime that the call will block. The runtime's monitor thread otherwise wakes every 20 microseconds
-// to find that out, which takes more CPU time than a small sync does.
+// blockingSync tells the Go runtime that the call will block. The runtime's monitor thread otherwise wakes every 20 microseconds
+// to find that out, which takes more CPU time than a small sync does. And once that thread has backed off, short syncs keep their
+// processors, so that only GOMAXPROCS of them overlap.
 //
 //go:nosplit
 //go:norace
-func blockingFdatasync(fd uintptr) syscall.Errno {
+func blockingSync(call, fd uintptr) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(unix.SYS_FDATASYNC, fd, 0, 0, 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(call, fd, 0, 0, 0, 0, 0)
 	exitsyscall()
 	return errno
 }

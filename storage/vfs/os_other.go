@@ -13,4 +13,6 @@ func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name
 // syncFile leaves the system call to Go, which also flushes the drive's cache on macOS (F_FULLFSYNC).
 func syncFile(f *osFile) error { return f.File.Sync() }
 
+func syncOpenDir(dir *os.File) error { return dir.Sync() }
+
 func preallocate(f *osFile, size int64) error { return extend(f, size) }

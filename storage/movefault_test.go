@@ -22,12 +22,7 @@ func (r *moveRig) again() *moveRig {
 	return &moveRig{rig: &rig{rng: r.rng, model: r.model.clone(), now: r.now.Add(time.Second), cfg: r.cfg}, mem: fs, faulty: vfs.NewFaulty(fs, nil)}
 }
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func (r *moveRig) appendSome(t *testing.T) {
 	t.Helper()

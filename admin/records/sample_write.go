@@ -38,7 +38,7 @@ func (s *KeySample) ForWrite(isCompacted bool, imported func() *ImportSample) (W
 	if err := s.Doubt(); err != nil && isCompacted {
 		return w, err
 	} else if err != nil {
-		return w, nil //nolint:nilerr // the fallback
+		return w, nil //nolint:nilerr // without compaction, no old value stays behind, so Java's hash will do
 	}
 	proven, fitting := s.proven(), s.fitting()
 	w.Partitioner = s.likeliest(fitting)

@@ -176,8 +176,9 @@ func judge(o options, out io.Writer) int {
 // other.
 const faultsInARow = 5
 
-// sharesHaveDefaults says that only this release of gregor serves the share group, which therefore needs no settings.
-func (o options) sharesHaveDefaults() bool {
+// onlyThisRelease says that neither Apache Kafka nor an earlier gregor takes part. Those lose records with acks=1 in a single failure, and their
+// share groups need settings.
+func (o options) onlyThisRelease() bool {
 	return o.broker != "kafka" && o.upgradeFrom == "" && !o.follow.on
 }
 
@@ -186,7 +187,7 @@ func (o options) properties(ended bool) check.Options {
 	l := limitsOf(o.broker)
 	c := check.Options{Final: ended, StuckAfter: txnTimeout + 30*time.Second + faultsInARow*o.period, RecoverWithin: l.Recover, ServeWithin: l.Serve}
 	c.Shares = check.Shares{Limit: work.ShareLimit, Lock: work.ShareLock}
-	if o.sharesHaveDefaults() {
+	if o.onlyThisRelease() {
 		c.Shares = check.Shares{Lock: work.QueueLock}
 	}
 	if ended {
@@ -495,7 +496,7 @@ func (c *chaos) load(ctx context.Context, nodes []*harness.Broker, net *proxy.Se
 	w := work.New(work.Config{
 		Drivers:  drivers,
 		Recorder: c.rec, Addrs: net.Addrs(), Seed: c.seed, Rate: c.rate, Churn: c.acts(recreate), KillLoop: c.killLoop(),
-		Shares: c.shares(), ShareDefaults: c.sharesHaveDefaults(),
+		Shares: c.shares(), ShareDefaults: c.onlyThisRelease(), AcksOne: c.onlyThisRelease(),
 		Replicas: int16(min(c.brokers, 3)), MinInSync: int16(min(c.brokers, 2)), TxnTimeout: txnTimeout, Logf: logf,
 	})
 	if err := w.Setup(ctx); err != nil {
@@ -596,6 +597,9 @@ func (c *chaos) enough(r *check.Report) error {
 	least := maps.Clone(least)
 	if c.shares() {
 		least[history.Acquire], least[history.Acknowledge] = 40, 20
+	}
+	if c.onlyThisRelease() && float64(r.AcksOne) < float64(least[history.Send])*minutes {
+		return fmt.Errorf("only %d records were acknowledged with acks=1 in %s: too few to say anything", r.AcksOne, c.duration)
 	}
 	for kind, n := range least {
 		if got := r.Ops[kind][history.OK]; float64(got) < float64(n)*minutes {

@@ -41,8 +41,8 @@ type Report struct {
 	Notes []string
 	// Ops counts the operations that ended in each way, by kind.
 	Ops map[history.Kind]map[history.Type]int
-	// Records that were acknowledged, and that consumers read.
-	Acknowledged, Polled int
+	// Records that were acknowledged, those of them with acks=1, and those that consumers read.
+	Acknowledged, AcksOne, Polled int
 }
 
 // Options say what the run was.
@@ -117,7 +117,7 @@ func (r *Report) Summary() string {
 		by := r.Ops[history.Kind(k)]
 		fmt.Fprintf(&b, "%-12s %7d ok %6d fail %6d unknown\n", k, by[history.OK], by[history.Fail], by[history.Info])
 	}
-	fmt.Fprintf(&b, "%d records acknowledged, %d read\n", r.Acknowledged, r.Polled)
+	fmt.Fprintf(&b, "%d records acknowledged (%d with acks=1), %d read\n", r.Acknowledged, r.AcksOne, r.Polled)
 	for _, n := range r.Notes {
 		fmt.Fprintf(&b, "note: %s\n", n)
 	}
@@ -135,6 +135,8 @@ type written struct {
 	value int64
 }
 
+type logged struct{ offset, value int64 }
+
 // analysis is what the passes share.
 type analysis struct {
 	ops    []history.Op
@@ -149,6 +151,7 @@ type analysis struct {
 	must   map[int]bool                      // by index: the operation took effect
 	log    map[history.Key]map[int64][]int64 // offset to the values seen there
 	order  map[history.Key][]int64           // values by ascending offset, holes removed
+	place  map[history.Key]map[logged]int    // each copy of a value to its position in order
 	first  map[history.Key]map[int64]int     // value to its first position in order
 	last   map[history.Key]map[int64]int     // value to its last position in order
 	offset map[history.Key]map[int64]int64   // value to its first offset
@@ -157,18 +160,19 @@ type analysis struct {
 
 func newAnalysis(ops []history.Op, o Options) *analysis {
 	a := &analysis{
-		ops: ops, o: o, count: map[string]int{},
+		ops: slices.Clone(ops), o: o, count: map[string]int{},
 		report: &Report{Ops: map[history.Kind]map[history.Type]int{}},
 		writer: map[written]*history.Op{}, sent: map[written]*history.Sent{},
 		read: map[written]bool{}, seen: map[written]bool{}, must: map[int]bool{},
 		log: map[history.Key]map[int64][]int64{}, order: map[history.Key][]int64{},
 		first: map[history.Key]map[int64]int{}, last: map[history.Key]map[int64]int{},
-		offset: map[history.Key]map[int64]int64{}, under: map[int]bool{},
+		offset: map[history.Key]map[int64]int64{}, under: map[int]bool{}, place: map[history.Key]map[logged]int{},
 	}
-	for i := range ops {
-		a.take(&ops[i])
+	for i := range a.ops {
+		a.take(&a.ops[i])
 	}
 	a.report.Polled = len(a.read)
+	a.excuseAcksOne()
 	a.settle()
 	a.arrange()
 	return a
@@ -193,6 +197,9 @@ func (a *analysis) take(op *history.Op) {
 		a.writer[w], a.sent[w] = op, s
 		if op.Type == history.OK {
 			a.report.Acknowledged++
+		}
+		if op.Type == history.OK && s.AcksOne {
+			a.report.AcksOne++
 		}
 	}
 	op.Reads(func(k history.Key, reads []history.Read) {
@@ -248,13 +255,14 @@ func (a *analysis) arrange() {
 		}
 		slices.Sort(offsets)
 		first, last, where := map[int64]int{}, map[int64]int{}, map[int64]int64{}
+		a.place[k] = map[logged]int{}
 		var order []int64
 		for _, o := range offsets {
 			for _, v := range at[o] {
 				if _, is := first[v]; !is {
 					first[v], where[v] = len(order), o
 				}
-				last[v] = len(order)
+				last[v], a.place[k][logged{o, v}] = len(order), len(order)
 				order = append(order, v)
 			}
 		}

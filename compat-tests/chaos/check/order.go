@@ -27,7 +27,7 @@ func polls(a *analysis) {
 		within := map[history.Key]int{}
 		op.Reads(func(k history.Key, reads []history.Read) {
 			for _, r := range reads {
-				at := a.first[k][r.Value]
+				at := a.place[k][logged{r.Offset, r.Value}]
 				before, is := within[k]
 				if is && !op.Rebalanced[k] {
 					a.step("P8", "int-poll-skip", "P9", "int-nonmonotonic-poll", k, before, at, indexes(op))
@@ -77,7 +77,7 @@ func sendOrder(a *analysis) {
 		}
 		for _, s := range op.Sends() {
 			at, placed := a.first[s.Key][s.Value]
-			if !placed {
+			if !placed || s.AcksOne {
 				continue
 			}
 			if before, is := mine[s.Key]; is && at <= before.at {

@@ -18,7 +18,7 @@ func offsets(a *analysis) {
 	}
 }
 
-// duplicates is P2: one value at two offsets.
+// duplicates is P2: one value of an idempotent producer at two offsets.
 func duplicates(a *analysis) {
 	for _, k := range a.keys() {
 		at := map[int64][]int64{}
@@ -28,7 +28,7 @@ func duplicates(a *analysis) {
 			}
 		}
 		for v, offsets := range at {
-			if len(offsets) > 1 {
+			if s := a.sent[written{k, v}]; len(offsets) > 1 && (s == nil || !s.AcksOne) {
 				slices.Sort(offsets)
 				a.find(Finding{"P2", "duplicate", k, fmt.Sprintf("value %d lies at offsets %v", v, offsets), indexes(a.writer[written{k, v}])})
 			}

@@ -97,6 +97,7 @@ const (
 	Deleted     Kind = "deleted"     // Keys whose topic was deleted, or may have been
 	Serving     Kind = "serving"     // clients must be served all the time; Note says in spite of what
 	Nemesis     Kind = "nemesis"     // Note says which fault began or ended
+	Failing     Kind = "failing"     // Broker was killed, frozen, cut off from other nodes or without a sound disk
 	Healed      Kind = "healed"      // all faults are over; the broker should recover
 	Gone        Kind = "gone"        // a driver's program ended by itself, as Note says; fail where it was not started again
 )
@@ -135,7 +136,7 @@ type Op struct {
 	// fetchOffset read: -1 where nothing is committed.
 	Offsets map[Key]int64 `json:",omitempty"`
 	// Broker is the node id of who answered a fetchOffset, a commit that nobody
-	// repeated, metadata, or a send of one request, 0 where not known.
+	// repeated, metadata, or a send of one request or of one record, 0 where not known.
 	Broker int32 `json:",omitempty"`
 	// Once marks commits whose effect lies between call and response, or later where there
 	// was no response: nobody repeated the request, or no copy of it could be delayed.
@@ -176,6 +177,8 @@ type Sent struct {
 	Padded bool  `json:",omitempty"` // the record is large, and its bytes follow from Value
 	PID    int64 `json:",omitempty"` // 0: not known
 	Epoch  int16 `json:",omitempty"`
+	// AcksOne marks a record that was sent with acks=1 and without idempotence, so that retries may duplicate and reorder it.
+	AcksOne bool `json:",omitempty"`
 }
 
 // Read is a record that was polled.

@@ -325,6 +325,9 @@ func (n *Nemesis) do(ctx context.Context, fault string, length time.Duration, al
 	}
 	n.done[fault]++
 	n.note("%s %s", fault, who)
+	if slices.Contains([]string{Kill, Pause, Isolate, Etcd, Full, Disk}, fault) {
+		defer n.failing(targets)()
+	}
 	var failed error
 	switch fault {
 	case Kill, Term:
@@ -356,6 +359,21 @@ func (n *Nemesis) do(ctx context.Context, fault string, length time.Duration, al
 	}
 	n.note("%s %s is over", fault, who)
 	return failed
+}
+
+// failing records that the brokers among some nodes fail, until the result is called. A broker's id is its position from 1 on.
+func (n *Nemesis) failing(nodes []int) (over func()) {
+	var ops []*history.Op
+	for _, i := range nodes {
+		if i < n.Brokers {
+			ops = append(ops, n.Recorder.Begin(history.Op{F: history.Failing, Broker: int32(i + 1)}))
+		}
+	}
+	return func() {
+		for _, o := range ops {
+			n.Recorder.End(o, history.OK, nil)
+		}
+	}
 }
 
 // targets chooses whom a fault meets: one node, most often for what it is, or
@@ -544,6 +562,11 @@ func (n *Nemesis) others(i int) []int {
 // storm ends all brokers, one right after the other, most of them before the
 // one before them serves again, then all at once.
 func (n *Nemesis) storm(ctx context.Context) error {
+	var all []int
+	for i := range n.Brokers {
+		all = append(all, i)
+	}
+	defer n.failing(all)()
 	for range 1 + n.rng.IntN(3) {
 		for i := range n.Brokers {
 			n.Nodes[i].Kill()
@@ -558,10 +581,8 @@ func (n *Nemesis) storm(ctx context.Context) error {
 			_ = n.wait(ctx, time.Duration(n.rng.Int64N(int64(1500*time.Millisecond))))
 		}
 	}
-	var all []int
-	for i := range n.Brokers {
+	for _, i := range all {
 		n.Nodes[i].Kill()
-		all = append(all, i)
 	}
 	return n.begin(all...)
 }
@@ -619,6 +640,7 @@ func (n *Nemesis) quorum(ctx context.Context, length time.Duration, alone bool) 
 		how = Kill
 	}
 	n.note("%s controllers %s", how, names(chosen))
+	defer n.failing(chosen)()
 	length *= 2
 	if how == Kill {
 		for _, i := range chosen {

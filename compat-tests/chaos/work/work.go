@@ -58,6 +58,8 @@ type Config struct {
 	Churn bool
 	// Shares adds a share group. With ShareDefaults, the group has no settings.
 	Shares, ShareDefaults bool
+	// AcksOne adds producers with acks=1.
+	AcksOne bool
 	// KillLoop says that the only broker is killed or restarted, and that nothing else goes wrong. Then no request takes
 	// effect after its response, so the members' commits can be audited. It also adds groups of every type, and large records.
 	KillLoop bool
@@ -130,6 +132,9 @@ func (r *Run) recordTopics() map[string]int32 {
 	}
 	if r.Shares {
 		t[r.named(QueueTopic)] = queueParts
+	}
+	if r.AcksOne {
+		t[r.named(acksOneTopic)] = acksOneParts
 	}
 	return t
 }
@@ -270,6 +275,11 @@ func (r *Run) Start(ctx context.Context) {
 		for range 2 {
 			write(r.churner)
 			read(r.churnReader)
+		}
+	}
+	if r.AcksOne {
+		for p := range int32(acksOneParts) {
+			write(r.acksOneSender(p))
 		}
 	}
 }

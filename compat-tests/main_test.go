@@ -159,6 +159,8 @@ func newClient(name, addr string) (harness.Client, error) {
 	switch {
 	case name == "franz-go":
 		return harness.NewFranz(addr)
+	case linkedTransactors[name] != nil:
+		return linkedTransactors[name](addr), nil
 	case name == "librdkafka":
 		return harness.Python(addr)
 	case name == "kafkajs" || name == "confluent-node":

@@ -14,10 +14,9 @@ import (
 // `make test` leaves this file out, because sarama and its Kerberos libraries take long to compile.
 func init() { securedClients["sarama"] = saramaLogin }
 
-func saramaLogin(t *testing.T, l *identity, topic, value string) (string, error) {
-	t.Helper()
+func saramaConfig(l *identity) *sarama.Config {
 	c := sarama.NewConfig()
-	c.Version, c.Producer.Return.Successes = sarama.V2_8_0_0, true
+	c.Producer.Return.Successes = true
 	if l.tls != nil {
 		c.Net.TLS.Enable, c.Net.TLS.Config = true, l.tls
 	}
@@ -26,6 +25,13 @@ func saramaLogin(t *testing.T, l *identity, topic, value string) (string, error)
 		c.Net.SASL.User, c.Net.SASL.Password, c.Net.SASL.TokenProvider = l.User, l.Password, givenToken(l.Token)
 		c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &saramaScram{mechanism: l.Mechanism} }
 	}
+	return c
+}
+
+func saramaLogin(t *testing.T, l *identity, topic, value string) (string, error) {
+	t.Helper()
+	c := saramaConfig(l)
+	c.Version = sarama.V2_8_0_0
 	client, err := sarama.NewClient([]string{l.Bootstrap}, c)
 	if err != nil {
 		return "", err

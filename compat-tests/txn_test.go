@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,8 +19,11 @@ import (
 	"github.com/gregor-broker/gregor/compat-tests/login"
 )
 
+// linkedTransactors are the Go libraries beside franz-go, unless the build leaves them out.
+var linkedTransactors = map[string]func(addr string) harness.Client{}
+
 // onEachTransactor runs f for every broker and every client that knows
-// transactions; those of Node know nothing but them.
+// transactions; sarama and those of Node know nothing but them.
 func onEachTransactor(t *testing.T, f func(t *testing.T, b *harness.Broker, c harness.Client)) {
 	t.Helper()
 	onAll(t, func(t *testing.T, b *harness.Broker) {
@@ -29,6 +33,7 @@ func onEachTransactor(t *testing.T, f func(t *testing.T, b *harness.Broker, c ha
 		names := clientNames(b)
 		if *clientsFlag == "all" {
 			names = append(names, "kafkajs", "confluent-node")
+			names = slices.AppendSeq(names, maps.Keys(linkedTransactors))
 		}
 		for _, name := range names {
 			t.Run(name, func(t *testing.T) { f(t, b, client(t, b, name)) })

@@ -10,18 +10,17 @@ import (
 
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/internal/backoff"
-	"github.com/gregor-broker/gregor/internal/delayed"
 )
 
 // Admin is the commands' client for package requests and for their own requests. It gives each request a timeout.
 type Admin struct {
 	kadm *kadm.Client
 	wire *kgo.Client
-	// missed are the partitions that OffsetsAt left out, each with the reason.
-	missed  map[TopicPartition]error
+	// unresponsive has the partitions whose offsets a lookup has not got, each with the cause. They are not asked for again, so that a
+	// command waits only once for a broker that hangs.
+	unresponsive map[TopicPartition]error
+	// skipped is for Omissions.
 	skipped error
-	// delays has the partitions with a delay whose end OffsetsAt has found.
-	delays map[TopicPartition]delayed.State
 	// timeout bounds each request; 0 leaves that to the context.
 	timeout time.Duration
 	// searchTimeout replaces timeout for a search by time, unless it is 0.
@@ -32,7 +31,7 @@ type Admin struct {
 
 // NewAdmin makes one of a client.
 func NewAdmin(client *kgo.Client) *Admin {
-	return &Admin{kadm: kadm.NewClient(client), wire: client, missed: map[TopicPartition]error{}, delays: map[TopicPartition]delayed.State{}}
+	return &Admin{kadm: kadm.NewClient(client), wire: client, unresponsive: map[TopicPartition]error{}}
 }
 
 // Request implements kmsg.Requestor.

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,7 +18,8 @@ func (a *Admin) SampleKeys(ctx context.Context, topic kadm.TopicDetail) (*record
 	if len(topic.Partitions) == 1 {
 		return records.SampleOfNewTopic(1), nil
 	}
-	var unknown error
+	var failure error
+	unknown := map[TopicPartition]error{}
 	source := records.KeySource{
 		Partitions: int32(len(topic.Partitions)),
 		Logs: func(ids []int32) map[int32]records.Span {
@@ -26,10 +28,11 @@ func (a *Admin) SampleKeys(ctx context.Context, topic kadm.TopicDetail) (*record
 				asked[i] = TopicPartition{Topic: topic.Topic, Partition: id}
 			}
 			spans, err := a.Spans(ctx, asked)
-			unknown = cmp.Or(unknown, err)
-			logs := make(map[int32]records.Span, len(spans))
-			for tp, span := range spans {
-				logs[tp.Partition] = span
+			failure = cmp.Or(failure, err)
+			maps.Copy(unknown, spans.causes)
+			logs := make(map[int32]records.Span, len(spans.Rows))
+			for _, span := range spans.Rows {
+				logs[span.Partition] = span.Value
 			}
 			return logs
 		},
@@ -43,7 +46,10 @@ func (a *Admin) SampleKeys(ctx context.Context, topic kadm.TopicDetail) (*record
 		},
 	}
 	sample, err := records.SampleKeys(source)
-	return sample, cmp.Or(unknown, err, a.Incomplete())
+	if err == nil && len(unknown) > 0 {
+		err = &UnknownOffsetsError{unknown}
+	}
+	return sample, cmp.Or(failure, err)
 }
 
 // PartitionsOf returns a topic's partitions in order.

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -29,62 +27,61 @@ const (
 	LastStable = math.MinInt64
 )
 
-func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (map[TopicPartition]int64, error) {
-	responses, err := a.OffsetAnswers(ctx, slices.DeleteFunc(slices.Clone(partitions), a.Missed), time)
-	if err != nil {
-		return nil, err
+// OffsetsAt finds the offset for a timestamp in each partition. It fails only if ctx ends.
+func (a *Admin) OffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (Offsets, error) {
+	if a.known != nil && len(partitions) > 0 {
+		return a.rememberedOffsetsAt(ctx, partitions, time)
 	}
-	out := map[TopicPartition]int64{}
+	return a.askOffsetsAt(ctx, partitions, time)
+}
+
+func (a *Admin) askOffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (Offsets, error) {
+	isUnresponsive := func(tp TopicPartition) bool { return a.unresponsive[tp] != nil }
+	responses, err := a.OffsetAnswers(ctx, slices.DeleteFunc(slices.Clone(partitions), isUnresponsive), time)
+	if err != nil {
+		return Offsets{}, err
+	}
+	var rows []PartitionRow[int64]
 	for _, one := range responses {
 		tp := TopicPartition{Topic: one.Topic, Partition: one.Partition}
 		switch err := Refusal(one.ErrorCode, nil); {
 		case err == nil && one.Offset >= 0:
-			out[tp] = one.Offset
-			if state := delayed.StateOf(&one.ListOffsetsResponseTopicPartition); state.Delay > 0 {
-				a.delays[tp] = state
-			}
+			rows = append(rows, PartitionRow[int64]{tp, one.Offset, delayed.StateOf(&one.ListOffsetsResponseTopicPartition)})
 		case err != nil && (time >= 0 || !errors.Is(err, kerr.UnknownTopicOrPartition)): // by time, an omission would mean "no such record"
-			a.missed[tp] = err
+			a.unresponsive[tp] = err
 		}
 	}
-	return out, nil
+	causes := map[TopicPartition]error{}
+	for _, tp := range partitions {
+		if isUnresponsive(tp) {
+			causes[tp] = a.unresponsive[tp]
+		}
+	}
+	return lookupOf(rows, causes), nil
 }
 
-// Spans omits the same partitions as OffsetsAt.
-func (a *Admin) Spans(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]records.Span, error) {
-	starts, err := a.OffsetsAt(ctx, partitions, Earliest)
+// Bounds finds the first offset of each partition, and the offset after the last. An unknown start leaves the end unknown too.
+func (a *Admin) Bounds(ctx context.Context, partitions []TopicPartition) (starts, ends Offsets, err error) {
+	if starts, err = a.OffsetsAt(ctx, partitions, Earliest); err == nil {
+		ends, err = a.OffsetsAt(ctx, partitions, Latest)
+	}
+	return starts, ends.DependingOn(starts), err
+}
+
+// Spans is Bounds with one row for each partition.
+func (a *Admin) Spans(ctx context.Context, partitions []TopicPartition) (Lookup[records.Span], error) {
+	starts, ends, err := a.Bounds(ctx, partitions)
 	if err != nil {
-		return nil, err
+		return Lookup[records.Span]{}, err
 	}
-	ends, err := a.OffsetsAt(ctx, partitions, Latest)
-	spans := make(map[TopicPartition]records.Span, len(ends))
-	for tp, end := range ends {
-		if start, known := starts[tp]; known {
-			spans[tp] = records.SpanOf(start, end, a.Waiting(tp))
+	var rows []PartitionRow[records.Span]
+	startOf := starts.Known()
+	for _, end := range ends.Rows {
+		if start, exists := startOf[end.TopicPartition]; exists {
+			rows = append(rows, PartitionRow[records.Span]{end.TopicPartition, records.SpanOf(start, end.Value, end.Delay.Waiting), end.Delay})
 		}
 	}
-	return spans, err
-}
-
-// Waiting is the number of offsets that wait for their delay before the end that OffsetsAt has last found in a partition.
-func (a *Admin) Waiting(tp TopicPartition) int64 { return a.delays[tp].Waiting }
-
-// DelayOf is Waiting, with the length of the delay.
-func (a *Admin) DelayOf(tp TopicPartition) delayed.State { return a.delays[tp] }
-
-// Missed reports whether OffsetsAt got no response for a partition.
-func (a *Admin) Missed(tp TopicPartition) bool { return a.missed[tp] != nil }
-
-// Skip records the error of a part that a command skips in order to continue.
-func (a *Admin) Skip(err error) { a.skipped = errors.Join(a.skipped, err) }
-
-// Incomplete names the skipped parts, and the partitions for which OffsetsAt got no response.
-func (a *Admin) Incomplete() error {
-	if len(a.missed) == 0 {
-		return a.skipped
-	}
-	missed := slices.SortedFunc(maps.Keys(a.missed), TopicPartition.Compare)
-	return errors.Join(a.skipped, fmt.Errorf("the offsets of %s are not known: %s", Names(missed), a.missed[missed[0]].Error()))
+	return lookupOf(rows, ends.causes), nil
 }
 
 // halfOf ends after half of the time that ctx has left.

@@ -70,16 +70,16 @@ func (r *Reader) dropBeyondEnd(ctx context.Context, topic string, p *kgo.FetchPa
 	// Apache Kafka reports the high watermark from before its read, so the records may only be new.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	tp, admin := TopicPartition{Topic: topic, Partition: p.Partition}, NewAdmin(r.client)
-	ends, err := admin.OffsetsAt(ctx, []TopicPartition{tp}, Latest)
-	end := max(ends[tp], p.HighWatermark)
+	tp := TopicPartition{Topic: topic, Partition: p.Partition}
+	ends, err := NewAdmin(r.client).OffsetsAt(ctx, []TopicPartition{tp}, Latest)
+	end := max(ends.Known()[tp], p.HighWatermark)
 	first := slices.IndexFunc(p.Records, func(record *kgo.Record) bool { return record.Offset >= end })
 	if first < 0 {
 		return nil
 	}
 	damage := fmt.Errorf("partition %d has a damaged batch: it claims the offset %d, but the log ends at %d", p.Partition, p.Records[first].Offset, end)
 	p.Records = p.Records[:first]
-	return &ReadError{Topic: topic, Err: cmp.Or(err, admin.Incomplete(), damage)}
+	return &ReadError{Topic: topic, Err: cmp.Or(err, ends.Err(), damage)}
 }
 
 // CurrentEnds returns where a member's partitions end now. The end of a partition whose leader does not tell cannot be reached.
@@ -90,11 +90,10 @@ func (r *Reader) CurrentEnds(ctx context.Context) records.Ends {
 	}
 	found, _ := admin.OffsetsAt(ctx, assigned, end) // the caller reports the partitions that stay open
 	for _, tp := range assigned {
-		if offset, known := found[tp]; known {
-			ends[tp] = offset - admin.Waiting(tp)
-		} else {
-			ends[tp] = math.MaxInt64
-		}
+		ends[tp] = math.MaxInt64
+	}
+	for _, row := range found.Rows {
+		ends[row.TopicPartition] = row.Value - row.Delay.Waiting
 	}
 	return ends
 }
@@ -190,10 +189,10 @@ func (r *Reader) afterReset(ctx context.Context, admin *Admin, tp TopicPartition
 		place = Earliest
 	}
 	offsets, err := admin.OffsetsAt(ctx, []TopicPartition{tp}, place)
-	if _, known := offsets[tp]; !known {
+	if len(offsets.Rows) == 0 {
 		return 0, cmp.Or(err, Refusal(kerr.OffsetOutOfRange.Code, nil))
 	}
-	return offsets[tp], nil
+	return offsets.Rows[0].Value, nil
 }
 
 // positions are the next offsets of partitions by their leaders, -1 where one is not known.

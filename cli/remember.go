@@ -12,46 +12,45 @@ import (
 type knownLogs struct {
 	expected []TopicPartition
 	topics   kadm.TopicDetails
-	// offsets are by time. A partition that has no offset at that time has noOffset.
-	offsets map[int64]map[TopicPartition]int64
+	// offsets are by time. A partition that has no offset at that time has nil.
+	offsets map[int64]map[TopicPartition]*PartitionRow[int64]
 }
-
-const noOffset = -1
 
 // Remember makes OffsetsAt and Topics ask only once for each partition and topic. Their first
 // requests include the expected partitions, so that a loop over groups needs no further round trip.
 func (a *Admin) Remember(expected []TopicPartition) {
 	slices.SortFunc(expected, TopicPartition.Compare)
-	a.known = &knownLogs{expected: slices.Compact(expected), offsets: map[int64]map[TopicPartition]int64{}}
+	a.known = &knownLogs{expected: slices.Compact(expected), offsets: map[int64]map[TopicPartition]*PartitionRow[int64]{}}
 }
 
-// OffsetsAt finds the offset for a timestamp in each partition. It omits partitions that no longer exist,
-// and partitions for which there is no response. Incomplete names the latter, and they are not queried again.
-func (a *Admin) OffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (map[TopicPartition]int64, error) {
-	if a.known == nil || len(partitions) == 0 {
-		return a.askOffsetsAt(ctx, partitions, time)
-	}
+// rememberedOffsetsAt is also incomplete if its request gets no response for an expected partition. So a reset of several groups fails
+// before it says anything about the first.
+func (a *Admin) rememberedOffsetsAt(ctx context.Context, partitions []TopicPartition, time int64) (Offsets, error) {
 	known := a.known.offsets[time]
 	missing := slices.DeleteFunc(slices.Clone(partitions), func(tp TopicPartition) bool { _, ok := known[tp]; return ok })
 	if known == nil {
-		known, missing = map[TopicPartition]int64{}, append(missing, a.known.expected...)
+		known, missing = map[TopicPartition]*PartitionRow[int64]{}, append(missing, a.known.expected...)
 	}
 	found, err := a.askOffsetsAt(ctx, missing, time)
 	if err != nil {
-		return nil, err
+		return Offsets{}, err
 	}
 	for _, tp := range missing {
-		known[tp] = noOffset
-	}
-	maps.Copy(known, found)
-	a.known.offsets[time] = known
-	out := make(map[TopicPartition]int64, len(partitions))
-	for _, tp := range partitions {
-		if at := known[tp]; at != noOffset {
-			out[tp] = at
+		if !found.IsUnknown(tp) {
+			known[tp] = nil
 		}
 	}
-	return out, nil
+	for i, row := range found.Rows {
+		known[row.TopicPartition] = &found.Rows[i]
+	}
+	a.known.offsets[time] = known
+	var rows []PartitionRow[int64]
+	for _, tp := range slices.Compact(slices.SortedFunc(slices.Values(partitions), TopicPartition.Compare)) {
+		if row := known[tp]; row != nil {
+			rows = append(rows, *row)
+		}
+	}
+	return lookupOf(rows, found.causes), nil
 }
 
 // Topics describes the named topics, of which there must be at least one.

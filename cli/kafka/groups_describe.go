@@ -96,11 +96,11 @@ func (g group) printOffsets(ctx context.Context, c *call, admin *cli.Admin, comm
 			all = append(all, s)
 		}
 	}
-	ends, err := admin.OffsetsAt(ctx, all, cli.Latest)
+	found, err := admin.OffsetsAt(ctx, all, cli.Latest)
 	if err != nil {
 		return err
 	}
-	verbose := c.has("verbose")
+	ends, verbose := found.Known(), c.has("verbose")
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 	widths := []int{15, 15, 10, 15, 15, 15, 15, 15, 0}
 	if verbose {

@@ -84,14 +84,15 @@ func (v *verifier) start(ctx context.Context, wanted func(string) bool, from int
 		}
 	})
 	// A partition without records since the time begins at its end.
-	if v.fetch.Offsets, err = v.cluster.OffsetsAt(ctx, partitions, cli.Latest); err != nil {
+	ends, err := v.cluster.OffsetsAt(ctx, partitions, cli.Latest)
+	if err != nil {
 		return err
 	}
-	if len(v.fetch.Offsets) == 0 {
+	if v.fetch.Offsets = ends.Known(); len(v.fetch.Offsets) == 0 {
 		return v.quit("No topics found. [topics-include] if specified, is either filtering out all topics or there is no topic.")
 	}
 	found, err := v.cluster.OffsetsAt(ctx, partitions, from)
-	maps.Copy(v.fetch.Offsets, found)
+	maps.Copy(v.fetch.Offsets, found.Known())
 	return err
 }
 

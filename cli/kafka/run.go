@@ -264,7 +264,7 @@ func (c *call) admin(ctx context.Context, wait time.Duration) (_ *cli.Admin, end
 	admin := cli.NewAdmin(client)
 	admin.SetRequestTimeout(wait)
 	return admin, func() {
-		if err := admin.Incomplete(); err != nil {
+		if err := admin.Omissions(); err != nil {
 			c.complain("Error: %v", err)
 		}
 		client.Close()

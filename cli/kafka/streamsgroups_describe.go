@@ -108,11 +108,11 @@ func (g application) inputs() []cli.TopicPartition {
 
 func (g application) printOffsets(ctx context.Context, c *call, admin *cli.Admin, committed requests.Result[map[cli.TopicPartition]requests.Committed]) error {
 	partitions := g.inputs()
-	starts, noStarts := admin.OffsetsAt(ctx, partitions, cli.Earliest)
-	ends, noEnds := admin.OffsetsAt(ctx, partitions, cli.Latest)
-	if err := cmp.Or(committed.Err, noStarts, noEnds); err != nil {
+	earliest, latest, err := admin.Bounds(ctx, partitions)
+	if err := cmp.Or(committed.Err, err); err != nil {
 		return err
 	}
+	starts, ends := earliest.Known(), latest.Known()
 	t := newGrid(
 		plainColumn("GROUP", 15), plainColumn("TOPIC", 15), plainColumn("PARTITION", 10), verboseColumn("CURRENT-OFFSET", 15),
 		verboseColumn("LEADER-EPOCH", 15), verboseColumn("LOG-END-OFFSET", 15), plainColumn("OFFSET-LAG", 15*c.given("verbose")),

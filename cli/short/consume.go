@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -125,16 +124,16 @@ func (c *consumer) alone(ctx context.Context, props cli.Properties, topics []str
 	if err != nil {
 		return cli.Refused(err)
 	}
-	if waiting := describeWaiting(admin, maps.Keys(ends)); waiting != "" && c.needsAll { // an export or a search must not look complete
+	if waiting := describeWaiting(ends); waiting != "" && c.needsAll { // an export or a search must not look complete
 		return fmt.Errorf("%s; add --waiting to include them, or --waiting=false to leave them out", waiting)
 	} else if waiting != "" && selected.onlyDue {
 		fmt.Fprintf(c.session.Err, "%s; --waiting prints them too\n", waiting)
 	}
-	unread := admin.Incomplete()
+	unread := ends.Err()
 	if unread != nil && c.follow {
 		fmt.Fprintf(c.session.Err, "warning: reading only the other partitions, because %v\n", unread)
 	}
-	err = c.between(ctx, props, starts, ends)
+	err = c.between(ctx, props, starts.Known(), ends.Known())
 	if err == nil && c.search != nil {
 		err = c.search.finish(ctx, &c.printer)
 	}

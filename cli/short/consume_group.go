@@ -65,8 +65,8 @@ func (c *consumer) exist(ctx context.Context, props cli.Properties, topics []str
 	admin := cli.NewAdmin(client)
 	all, err := partitions(ctx, admin, topics)
 	if err == nil && !c.follow {
-		_, _ = admin.OffsetsAt(ctx, all, cli.Latest) // only for the note; the reader reports a partition that does not respond
-		if waiting := describeWaiting(admin, slices.Values(all)); waiting != "" {
+		ends, _ := admin.OffsetsAt(ctx, all, cli.Latest) // only for the note; the reader reports a partition that does not respond
+		if waiting := describeWaiting(ends); waiting != "" {
 			fmt.Fprintln(c.session.Err, waiting)
 		}
 	}

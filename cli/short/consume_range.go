@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,7 +50,7 @@ func (p place) warnIfTimestamp(warnings io.Writer, flag string) {
 }
 
 // findOffsets is selection.offsets within the command's timeout.
-func (c *reading) findOffsets(ctx context.Context, admin *cli.Admin, s selection, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
+func (c *reading) findOffsets(ctx context.Context, admin *cli.Admin, s selection, topics []string, logEnd int64) (starts, ends cli.Offsets, _ error) {
 	if c.awaitsSearch(s.from, s.to) {
 		admin.SetRequestTimeout(c.timeout)
 		admin.SetSearchTimeout(searchTimeout)
@@ -63,45 +61,45 @@ func (c *reading) findOffsets(ctx context.Context, admin *cli.Admin, s selection
 	return s.offsets(ctx, admin, topics, logEnd)
 }
 
-// offsets returns the first offset to read in each partition, and the offset to stop before. logEnd is cli.Latest or cli.LastStable.
-func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []string, logEnd int64) (starts, ends map[cli.TopicPartition]int64, _ error) {
+// offsets returns the first offset to read in each partition, and the offset to stop before. Both lack the same partitions. logEnd is
+// cli.Latest or cli.LastStable.
+func (s selection) offsets(ctx context.Context, admin *cli.Admin, topics []string, logEnd int64) (starts, ends cli.Offsets, _ error) {
 	chosen, err := s.partitionsOf(ctx, admin, topics)
 	if err != nil {
-		return nil, nil, err
+		return starts, ends, err
 	}
 	if starts, err = s.from.find(ctx, admin, chosen, s.onlyDue); err != nil {
-		return nil, nil, err
+		return starts, ends, err
 	}
 	ends, err = endsOf(ctx, admin, chosen, logEnd, s.onlyDue)
 	if err == nil && s.to.Kind != offsetreset.Latest {
-		var stops map[cli.TopicPartition]int64
+		var stops cli.Offsets
 		stops, err = s.to.find(ctx, admin, chosen, s.onlyDue)
-		for tp := range ends {
-			ends[tp] = min(ends[tp], stops[tp])
+		ends = ends.DependingOn(stops)
+		stopOf := stops.Known()
+		for i, end := range ends.Rows {
+			ends.Rows[i].Value = min(end.Value, stopOf[end.TopicPartition])
 		}
 	}
-	missed := func(tp cli.TopicPartition, _ int64) bool { return admin.Missed(tp) }
-	maps.DeleteFunc(starts, missed)
-	maps.DeleteFunc(ends, missed)
-	return starts, ends, err
+	return starts.DependingOn(ends), ends.DependingOn(starts), err
 }
 
-func endsOf(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, logEnd int64, onlyDue bool) (map[cli.TopicPartition]int64, error) {
+func endsOf(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, logEnd int64, onlyDue bool) (cli.Offsets, error) {
 	ends, err := admin.OffsetsAt(ctx, partitions, logEnd)
 	if onlyDue {
-		for tp := range ends {
-			ends[tp] -= admin.Waiting(tp)
+		for i, end := range ends.Rows {
+			ends.Rows[i].Value -= end.Delay.Waiting
 		}
 	}
 	return ends, err
 }
 
 // describeWaiting says how many records a consumer does not get yet. It is empty if none wait.
-func describeWaiting(admin *cli.Admin, partitions iter.Seq[cli.TopicPartition]) string {
+func describeWaiting(ends cli.Offsets) string {
 	byTopic := map[string]int64{}
-	for tp := range partitions {
-		if waiting := admin.Waiting(tp); waiting > 0 {
-			byTopic[tp.Topic] += waiting
+	for _, end := range ends.Rows {
+		if end.Delay.Waiting > 0 {
+			byTopic[end.Topic] += end.Delay.Waiting
 		}
 	}
 	var counts []string

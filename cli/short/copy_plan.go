@@ -1,6 +1,7 @@
 package short
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,11 +56,11 @@ func (c *copying) checkRepetition(ctx context.Context, source, target *cli.Admin
 	}
 	spans, err := target.Spans(ctx, cli.PartitionsOf(c.target.detail))
 	var count int64
-	for _, span := range spans {
+	for _, span := range spans.Known() {
 		count += span.Count()
 	}
 	has := fmt.Sprintf("%s has up to %s already", c.target.topic, text.Count(count, "record"))
-	switch err := errors.Join(err, target.Incomplete()); {
+	switch err := cmp.Or(err, spans.Err()); {
 	case c.group != "" && count > 0:
 		fmt.Fprintf(c.session.Err, "warning: %s, and the group %s has no offsets in %s, so the copy begins at the start, and repeats what was copied "+
 			"without that group\n", has, c.group, c.source.topic)

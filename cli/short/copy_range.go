@@ -1,8 +1,8 @@
 package short
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,15 +25,17 @@ func (c *copying) findRange(ctx context.Context, admin *cli.Admin) (starts, ends
 	if c.allowed.has(openTransactions) {
 		logEnd = cli.LastStable
 	}
-	if starts, ends, err = c.findOffsets(ctx, admin, selected, []string{c.source.topic}, logEnd); err != nil {
+	from, to, err := c.findOffsets(ctx, admin, selected, []string{c.source.topic}, logEnd)
+	if err := cmp.Or(err, to.Err()); err != nil {
 		return nil, nil, err
 	}
+	starts, ends = from.Known(), to.Known()
 	all := slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare)
-	logStarts, err := admin.OffsetsAt(ctx, all, cli.Earliest)
-	logEnds, noEnds := admin.OffsetsAt(ctx, all, cli.Latest)
-	if err := errors.Join(err, noEnds, admin.Incomplete()); err != nil {
+	earliest, latest, err := admin.Bounds(ctx, all)
+	if err := cmp.Or(err, latest.Err()); err != nil {
 		return nil, nil, err
 	}
+	logStarts, logEnds := earliest.Known(), latest.Known()
 	if err := selected.from.checkExists(all, logStarts, logEnds); err != nil {
 		return nil, nil, fmt.Errorf("--from: %w", err)
 	}
@@ -48,7 +50,7 @@ func (c *copying) findRange(ctx context.Context, admin *cli.Admin) (starts, ends
 			return nil, nil, err
 		}
 	}
-	if err := c.checkWaiting(admin, starts, ends, logEnds); err != nil {
+	if err := c.checkWaiting(starts, ends, latest); err != nil {
 		return nil, nil, err
 	}
 	return starts, ends, c.awaitTransactions(ctx, admin, starts, ends)
@@ -93,10 +95,10 @@ func (c *copying) skipCommitted(ctx context.Context, admin *cli.Admin, starts, e
 	return nil
 }
 
-func (c *copying) checkWaiting(admin *cli.Admin, starts, ends, logEnds map[cli.TopicPartition]int64) error {
+func (c *copying) checkWaiting(starts, ends map[cli.TopicPartition]int64, logEnds cli.Offsets) error {
 	var waiting int64
-	for tp, end := range ends {
-		waiting += max(0, end-max(starts[tp], logEnds[tp]-admin.Waiting(tp)))
+	for _, log := range logEnds.Rows {
+		waiting += max(0, ends[log.TopicPartition]-max(starts[log.TopicPartition], log.Value-log.Delay.Waiting))
 	}
 	if waiting == 0 || c.waitingGiven {
 		return nil
@@ -112,8 +114,9 @@ func (c *copying) checkWaiting(admin *cli.Admin, starts, ends, logEnds map[cli.T
 func (c *copying) awaitTransactions(ctx context.Context, admin *cli.Admin, starts, ends map[cli.TopicPartition]int64) error {
 	open := slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare)
 	for began := time.Now(); len(open) > 0; {
-		stable, err := admin.OffsetsAt(ctx, open, cli.LastStable)
-		if err := errors.Join(err, admin.Incomplete()); err != nil {
+		found, err := admin.OffsetsAt(ctx, open, cli.LastStable)
+		stable, unknown := found.All()
+		if err := cmp.Or(err, unknown); err != nil {
 			return err
 		}
 		open = slices.DeleteFunc(open, func(tp cli.TopicPartition) bool { return max(stable[tp], starts[tp]) >= ends[tp] })

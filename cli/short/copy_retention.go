@@ -1,6 +1,7 @@
 package short
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,11 +62,12 @@ func (c *copying) checkFirstRecords(ctx context.Context, source *cli.Admin, star
 		return nil
 	}
 	all := slices.SortedFunc(maps.Keys(ends), cli.TopicPartition.Compare)
-	oldest, err := source.OffsetsAt(ctx, all, 0)
-	kept, noKept := source.OffsetsAt(ctx, all, max(0, c.began.Add(-c.retention).UnixMilli()))
-	if err := errors.Join(err, noKept, source.Incomplete()); err != nil {
+	sinceEver, err := source.OffsetsAt(ctx, all, 0)
+	sinceExpiry, noKept := source.OffsetsAt(ctx, all, max(0, c.began.Add(-c.retention).UnixMilli()))
+	if err := cmp.Or(err, noKept, sinceExpiry.DependingOn(sinceEver).Err()); err != nil {
 		return cli.Refused(err)
 	}
+	oldest, kept := sinceEver.Known(), sinceExpiry.Known()
 	for _, tp := range all {
 		first, hasRecords := oldest[tp]
 		expiredEnd, keepsSome := kept[tp]

@@ -151,7 +151,7 @@ func (f *flags) admin(cmd *cobra.Command, do func(context.Context, *cli.Admin) e
 	defer client.Close()
 	admin := cli.NewAdmin(client)
 	admin.SetRequestTimeout(f.timeout)
-	return errors.Join(cli.Refused(do(ctx, admin)), admin.Incomplete())
+	return errors.Join(cli.Refused(do(ctx, admin)), admin.Omissions())
 }
 
 // print writes rows as a table, or the values behind them as JSON.

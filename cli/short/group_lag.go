@@ -79,17 +79,14 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.
 	}
 	slices.SortFunc(all, cli.TopicPartition.Compare)
 	all = slices.Compact(all)
-	starts, err := admin.OffsetsAt(ctx, all, cli.Earliest)
+	earliest, latest, err := admin.Bounds(ctx, all)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := admin.OffsetsAt(ctx, all, cli.Latest)
-	if err != nil {
-		return nil, err
-	}
+	starts, ends, delays := earliest.Known(), latest.Known(), latest.Delays()
 	rows := []lagRow{}
 	for _, p := range all {
-		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Waiting: admin.Waiting(p), Member: owners[p].ID, Host: owners[p].Host}
+		row := lagRow{Group: g.ID, Topic: p.Topic, Partition: p.Partition, End: ends[p], Waiting: delays[p].Waiting, Member: owners[p].ID, Host: owners[p].Host}
 		offset := int64(records.NoOffset)
 		if o, ok := committed[p]; ok {
 			row.Offset, offset = &o.At, o.At
@@ -98,7 +95,7 @@ func lags(ctx context.Context, admin *cli.Admin, g *cli.Group, fetched requests.
 		if unfinished := committed[p].ShareLag; unfinished != nil {
 			lag = lag.OfShareGroup(*unfinished, row.Waiting)
 		}
-		row.Lag, row.AtMost, row.Incomplete = lag.Records, lag.AtMost, admin.Missed(p)
+		row.Lag, row.AtMost, row.Incomplete = lag.Records, lag.AtMost, latest.IsUnknown(p)
 		rows = append(rows, row)
 	}
 	return rows, nil

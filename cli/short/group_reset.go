@@ -90,7 +90,7 @@ func (r *groupReset) run(ctx context.Context, admin *cli.Admin, name string, out
 		g.Share = slices.ContainsFunc(sortedKeys(ownSettings(ctx, admin, []*cli.Group{g})[name]), isShareSetting)
 	}
 	changes, err := r.plan(ctx, admin, g)
-	if admin.Incomplete() != nil { // the caller names the partitions
+	if errors.As(err, new(*cli.UnknownOffsetsError)) { // the caller names the partitions
 		return fmt.Errorf("%s was not reset", name)
 	} else if err != nil {
 		return err

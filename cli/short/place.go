@@ -98,29 +98,31 @@ func (f *flags) awaitsSearch(at ...place) bool {
 }
 
 // find is the place's offset in each partition, never beyond either end.
-func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, onlyDue bool) (map[cli.TopicPartition]int64, error) {
+func (p place) find(ctx context.Context, admin *cli.Admin, partitions []cli.TopicPartition, onlyDue bool) (cli.Offsets, error) {
 	starts, err := admin.OffsetsAt(ctx, partitions, cli.Earliest)
 	if err != nil || p.Kind == offsetreset.Earliest {
 		return starts, err
 	}
 	ends, err := endsOf(ctx, admin, partitions, cli.Latest, onlyDue)
 	if err != nil {
-		return nil, err
+		return cli.Offsets{}, err
 	}
-	var since map[cli.TopicPartition]int64
+	var since cli.Offsets
 	if p.Kind == offsetreset.Time {
 		if since, err = admin.OffsetsAt(ctx, partitions, offsetreset.Target(p).Timestamp()); err != nil {
-			return nil, err
+			return cli.Offsets{}, err
 		}
+		ends = ends.DependingOn(since)
 	}
-	for tp, end := range ends {
-		log := offsetreset.Log{Start: starts[tp], End: end, AtTime: offsetreset.None}
-		if found, ok := since[tp]; ok {
+	startOf, atTime := starts.Known(), since.Known()
+	for i, end := range ends.Rows {
+		log := offsetreset.Log{Start: startOf[end.TopicPartition], End: end.Value, AtTime: offsetreset.None}
+		if found, ok := atTime[end.TopicPartition]; ok {
 			log.AtTime = found
 		}
-		_, ends[tp] = offsetreset.Target(p).In(log)
+		_, ends.Rows[i].Value = offsetreset.Target(p).In(log)
 	}
-	return ends, nil
+	return ends.DependingOn(starts), nil
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -163,10 +163,9 @@ func (f *flags) readWholeTopic(ctx context.Context, props cli.Properties, topic 
 		return err
 	}
 	defer client.Close()
-	admin := cli.NewAdmin(client)
-	starts, ends, err := c.findOffsets(ctx, admin, all, []string{topic}, cli.Latest)
-	if err := cmp.Or(err, admin.Incomplete()); err != nil {
+	starts, ends, err := c.findOffsets(ctx, cli.NewAdmin(client), all, []string{topic}, cli.Latest)
+	if err := cmp.Or(err, ends.Err()); err != nil {
 		return cli.Refused(err)
 	}
-	return c.between(ctx, props, starts, ends)
+	return c.between(ctx, props, starts.Known(), ends.Known())
 }

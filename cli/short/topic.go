@@ -71,18 +71,18 @@ type topicRow struct {
 
 // topicRows counts the records and bytes of topics.
 func topicRows(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail) ([]topicRow, *table, error) {
-	starts, ends, err := bounds(ctx, admin, topics)
+	earliest, latest, err := bounds(ctx, admin, topics)
 	if err != nil {
 		return nil, nil, err
 	}
-	sizes := sizesOf(ctx, admin, topics)
+	starts, ends, sizes := earliest.Known(), latest.Known(), sizesOf(ctx, admin, topics, latest)
 	rows, lines := []topicRow{}, &table{head: []string{"TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "SIZE"}, empty: "no topics"}
 	for _, t := range topics {
 		r := topicRow{Topic: t.Topic, Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), SizeBytes: sizes.sum(t.Topic, t.Partitions.Numbers()...)}
 		for id := range t.Partitions {
 			p := cli.TopicPartition{Topic: t.Topic, Partition: id}
 			r.Records += max(ends[p]-starts[p], 0)
-			r.Incomplete = r.Incomplete || admin.Missed(p)
+			r.Incomplete = r.Incomplete || latest.IsUnknown(p)
 		}
 		rows = append(rows, r)
 		lines.add(r.Topic, int64(r.Partitions), int64(r.Replicas), unless(r.Incomplete, r.Records), sizeCell{r.SizeBytes})
@@ -91,17 +91,14 @@ func topicRows(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail)
 }
 
 // bounds are the first offsets of partitions and those after the last.
-func bounds(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail) (starts, ends map[cli.TopicPartition]int64, err error) {
+func bounds(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail) (starts, ends cli.Offsets, _ error) {
 	var all []cli.TopicPartition
 	for _, t := range topics {
 		for id := range t.Partitions {
 			all = append(all, cli.TopicPartition{Topic: t.Topic, Partition: id})
 		}
 	}
-	if starts, err = admin.OffsetsAt(ctx, all, cli.Earliest); err == nil {
-		ends, err = admin.OffsetsAt(ctx, all, cli.Latest)
-	}
-	return starts, ends, err
+	return admin.Bounds(ctx, all)
 }
 
 // partitionRow is a partition as topic describe shows it.
@@ -147,11 +144,11 @@ func newTopicDescribe(f *flags) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				starts, ends, err := bounds(ctx, admin, found.Sorted())
+				earliest, latest, err := bounds(ctx, admin, found.Sorted())
 				if err != nil {
 					return err
 				}
-				sizes := sizesOf(ctx, admin, found.Sorted())
+				starts, ends, sizes := earliest.Known(), latest.Known(), sizesOf(ctx, admin, found.Sorted(), latest)
 				all := []topicDescription{}
 				var users map[string][]clients.Row
 				if f.output == "json" || isTerminal(cmd.OutOrStdout()) { // scripts take each line of the table for a partition
@@ -178,13 +175,13 @@ func newTopicDescribe(f *flags) *cobra.Command {
 					lines := &table{head: []string{"PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"}}
 					for _, p := range t.Partitions.Sorted() {
 						at := cli.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-						size := sizes.sum(t.Topic, p.Partition)
-						d.Partitions = append(d.Partitions, partitionRow{p.Partition, p.Leader, p.Replicas, p.ISR, starts[at], ends[at], size, admin.Missed(at)})
+						size, isUnknown := sizes.sum(t.Topic, p.Partition), latest.IsUnknown(at)
+						d.Partitions = append(d.Partitions, partitionRow{p.Partition, p.Leader, p.Replicas, p.ISR, starts[at], ends[at], size, isUnknown})
 						leader := any(int64(p.Leader))
 						if p.Leader < 0 {
 							leader = "none"
 						}
-						lines.add(int64(p.Partition), leader, idList(p.Replicas), idList(p.ISR), unless(admin.Missed(at), starts[at]), unless(admin.Missed(at), ends[at]), sizeCell{size})
+						lines.add(int64(p.Partition), leader, idList(p.Replicas), idList(p.ISR), unless(isUnknown, starts[at]), unless(isUnknown, ends[at]), sizeCell{size})
 					}
 					all = append(all, d)
 					if f.output == "json" {

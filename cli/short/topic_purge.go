@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-broker/gregor/admin/offsetreset"
-	"github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/internal/text"
@@ -119,15 +118,22 @@ func (p *purge) plan(ctx context.Context, admin *cli.Admin, topics []string) ([]
 	if p.awaitsSearch(p.to) {
 		admin.SetSearchTimeout(searchTimeout)
 	}
-	starts, stops, err := p.offsets(ctx, admin, topics, cli.Latest)
-	var guarded map[cli.TopicPartition]records.Span
-	if err == nil && !p.withWaiting {
-		guarded, err = admin.Spans(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(starts)), func(tp cli.TopicPartition) bool { return admin.Waiting(tp) == 0 }))
+	from, to, err := p.offsets(ctx, admin, topics, cli.Latest)
+	if err != nil {
+		return nil, err
 	}
+	var waiting []cli.TopicPartition
+	for _, end := range to.Rows {
+		if end.Delay.Waiting > 0 && !p.withWaiting {
+			waiting = append(waiting, end.TopicPartition)
+		}
+	}
+	spans, err := admin.Spans(ctx, waiting)
+	starts, stops, guarded := from.Known(), to.Known(), spans.Known()
 	switch {
 	case err != nil:
 		return nil, err
-	case admin.Incomplete() != nil:
+	case !to.Complete || !spans.Complete:
 		return nil, errors.New("nothing was changed; -p selects the partitions that respond")
 	case p.to.Kind == offsetreset.Offset && len(starts) > 1:
 		return nil, fmt.Errorf("--to %d is an offset, so name one topic, and one partition with -p; an age has a unit, such as 7d", p.to.N)

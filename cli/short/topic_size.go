@@ -16,12 +16,12 @@ import (
 type logSizes map[cli.TopicPartition]int64
 
 // sizesOf leaves out what the leaders do not tell. That is no error, because a user who may describe topics need not have Describe on
-// the cluster. Call it after bounds, so that it does not wait again for a leader that has not responded.
-func sizesOf(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail) logSizes {
+// the cluster. It does not wait again for a leader that has not responded with its ends.
+func sizesOf(ctx context.Context, admin *cli.Admin, topics []kadm.TopicDetail, ends cli.Offsets) logSizes {
 	byLeader := map[int32]map[string][]int32{}
 	for _, t := range topics {
 		for id, p := range t.Partitions {
-			if p.Leader < 0 || admin.Missed(cli.TopicPartition{Topic: t.Topic, Partition: id}) {
+			if p.Leader < 0 || ends.IsUnknown(cli.TopicPartition{Topic: t.Topic, Partition: id}) {
 				continue
 			}
 			if byLeader[p.Leader] == nil {

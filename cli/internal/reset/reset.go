@@ -11,11 +11,14 @@ import (
 	"github.com/gregor-broker/gregor/admin/outcome"
 	"github.com/gregor-broker/gregor/admin/requests"
 	"github.com/gregor-broker/gregor/cli"
+	"github.com/gregor-broker/gregor/internal/delayed"
 )
 
 // Plan finds the new offsets of a group, and changes nothing.
 func Plan(ctx context.Context, admin *cli.Admin, targets map[cli.TopicPartition]offsetreset.Target, committed map[cli.TopicPartition]requests.Committed) ([]offsetreset.Change, error) {
-	r := offsetreset.Request{Targets: targets, DelayOf: admin.DelayOf, Committed: map[cli.TopicPartition]int64{}, ShareLag: map[cli.TopicPartition]int64{}}
+	r := offsetreset.Request{Targets: targets, Committed: map[cli.TopicPartition]int64{}, ShareLag: map[cli.TopicPartition]int64{}}
+	delays := map[cli.TopicPartition]delayed.State{}
+	r.DelayOf = func(tp cli.TopicPartition) delayed.State { return delays[tp] }
 	for tp, o := range committed {
 		r.Committed[tp] = o.At
 		if o.ShareLag != nil {
@@ -23,10 +26,12 @@ func Plan(ctx context.Context, admin *cli.Admin, targets map[cli.TopicPartition]
 		}
 	}
 	return r.Plan(func(partitions []cli.TopicPartition, timestamp int64) (map[cli.TopicPartition]int64, error) {
-		found, err := admin.OffsetsAt(ctx, partitions, timestamp)
-		if err = cmp.Or(err, admin.Incomplete()); err != nil {
+		offsets, err := admin.OffsetsAt(ctx, partitions, timestamp)
+		found, unknown := offsets.All()
+		if err = cmp.Or(err, unknown); err != nil {
 			return nil, err
 		}
+		maps.Copy(delays, offsets.Delays())
 		for _, tp := range partitions {
 			if _, ok := found[tp]; !ok {
 				found[tp] = offsetreset.None

@@ -21,14 +21,15 @@ type CopyPlacement struct {
 	keepsKeys bool
 	// found is nil until a key needs a hash.
 	found *Partitioner
-	// rival explains more of the target's few keys than found, perhaps by chance. It is usually nil.
-	rival *Partitioner
+	// best are the partitioners that miss the fewest of the target's keys. If those are few, found may be another.
+	best []*Partitioner
 }
 
 // NewCopyPlacement takes complete samples.
 func NewCopyPlacement(source, target *KeySample) *CopyPlacement {
 	c := &CopyPlacement{source: source, target: target, ofTarget: target.fitting()}
 	c.ofSource = slices.DeleteFunc(defaultPartitioners(), func(p *Partitioner) bool { return source.misses[p] > 0 })
+	c.best = slices.DeleteFunc(slices.Clone(c.ofTarget), func(p *Partitioner) bool { return target.misses[p] > target.misses[c.ofTarget[0]] })
 	c.keepsKeys = source.partitions == target.partitions && (target.places == 0 || len(c.ofSource)+len(c.ofTarget) == 0)
 	return c
 }
@@ -53,23 +54,23 @@ func (c *CopyPlacement) Partitioner(key []byte, partition int32, keyChanges bool
 		return nil, ErrSourceIsMixed
 	}
 	if c.found == nil {
-		if found, err := c.choose(key, partition, keyChanges); found == nil {
+		if err := c.choose(key, partition, keyChanges); err != nil {
 			return nil, err
 		}
 	}
-	if c.isDisputed(key) {
+	if c.found != nil {
+		partition, _ = c.found.Of(key, c.target.partitions)
+	}
+	if c.isDisputed(key, partition) {
 		return nil, ErrSeveralHashesFit
 	}
 	return c.found, nil
 }
 
-// isDisputed reports whether the rival would put a key that the target lacks into another partition.
-func (c *CopyPlacement) isDisputed(key []byte) bool {
-	if c.rival == nil || !showsHash(key, c.target.partitions) || len(c.target.seen[string(key)]) > 0 {
-		return false
-	}
-	partition, _ := c.found.Of(key, c.target.partitions)
-	return !c.rival.puts(key, partition, c.target.partitions)
+// isDisputed reports whether the target lacks a key, and none of the best partitioners would put the key into a partition.
+func (c *CopyPlacement) isDisputed(key []byte, partition int32) bool {
+	agrees := func(p *Partitioner) bool { return p.puts(key, partition, c.target.partitions) }
+	return showsHash(key, c.target.partitions) && !slices.ContainsFunc(c.best, agrees) && len(c.target.seen[string(key)]) == 0
 }
 
 func explaining(all []*Partitioner, key []byte, partition, partitions int32) []*Partitioner {
@@ -77,8 +78,8 @@ func explaining(all []*Partitioner, key []byte, partition, partitions int32) []*
 }
 
 // choose takes the target's likeliest partitioner. If another explains the target as well, it prefers those that also explain the source,
-// and returns nil as long as all of them leave the record in its partition.
-func (c *CopyPlacement) choose(key []byte, partition int32, keyChanges bool) (*Partitioner, error) {
+// and leaves found nil as long as all of them leave the record in its partition.
+func (c *CopyPlacement) choose(key []byte, partition int32, keyChanges bool) error {
 	candidates := c.ofTarget
 	isTied := func() bool {
 		return len(candidates) > 1 && c.target.misses[candidates[0]] == c.target.misses[candidates[1]]
@@ -88,20 +89,17 @@ func (c *CopyPlacement) choose(key []byte, partition int32, keyChanges bool) (*P
 	if len(common) > 0 && (found != candidates[0] || isTied()) {
 		if len(common) > 1 && !keyChanges && c.source.partitions == c.target.partitions && !c.target.isStray(common[0], key) {
 			c.ofTarget = explaining(c.ofTarget, key, partition, c.target.partitions)
-			return nil, nil
+			return nil
 		}
 		if candidates, found = common, common[0]; len(c.ofSource) > 1 {
 			found = c.target.likeliest(common)
 		}
 	}
 	if isTied() && c.target.partitions > 1 {
-		return nil, ErrSeveralHashesFit
-	}
-	if best := c.ofTarget[0]; c.target.misses[best] < c.target.misses[found] && c.target.places > 1 {
-		c.rival = best
+		return ErrSeveralHashesFit
 	}
 	if c.found = found; c.target.proven() == nil {
 		c.found = c.target.keepingSeen(found)
 	}
-	return c.found, nil
+	return nil
 }

@@ -189,3 +189,32 @@ func TestCopyDoesNotGuessBetweenJavasHashAndOneThatFitsFewKeysBetter(t *testing.
 		t.Errorf("a new key: %v, %v", found, err)
 	}
 }
+
+func TestCopyFollowsTheOnlyHashThatExplainsItsTargetOrStops(t *testing.T) {
+	for i := range 3000 {
+		by, ofSource, partitions := defaultPartitioners()[i%3], defaultPartitioners()[i/3%3], int32(2+i%5)
+		source, target := SampleOfNewTopic([]int32{1, partitions, 7}[i/9%3]), SampleOfNewTopic(partitions)
+		for k := range 1 + i/27%4 {
+			key := fmt.Append(nil, "old", i, "-", k)
+			partition, _ := by.Of(key, partitions)
+			target.add(key, partition)
+		}
+		if slices.ContainsFunc(defaultPartitioners(), func(p *Partitioner) bool { return p != by && target.misses[p] == 0 }) {
+			continue
+		}
+		placement := NewCopyPlacement(source, target)
+		for k := range 5 {
+			key := fmt.Append(nil, "new", i, "-", k)
+			partition, _ := ofSource.Of(key, source.partitions)
+			found, err := placement.Partitioner(key, partition, false)
+			if err != nil {
+				break
+			} else if found != nil {
+				partition, _ = found.Of(key, partitions)
+			}
+			if !by.puts(key, partition, partitions) {
+				t.Fatalf("%s goes to partition %d, although only %s explains the target's %d keys", key, partition, by.Name, target.places)
+			}
+		}
+	}
+}

@@ -65,14 +65,14 @@ func TestOneKeyChoosesNoHash(t *testing.T) {
 		java, _ := f.partitionsOfKey(probe, 3)
 		want := f.places("java")
 		want[slices.Index(want, fmt.Sprintf("%s:%d\n", probe, java))] = probe + ":0\n"
-		for topic, line := range map[string]string{"state": "produce state -k :", "copied": "copy java copied --append"} {
-			f.run("", "produce "+topic+" x -p 0 --with-key "+probe)
-			f.run(customers(50, "%s:v"), line)
-			f.has(f.post("/ui/topics/"+topic+"/write", "novalue=1&key="+probe), "of partition 0")
-			if got := f.places(topic); !slices.Equal(got, want) {
-				t.Errorf("%s has the keys %q, want %q", topic, got, want)
-			}
+		f.run("", "produce state x -p 0 --with-key "+probe)
+		f.run(customers(50, "%s:v"), "produce state -k :")
+		f.has(f.post("/ui/topics/state/write", "novalue=1&key="+probe), "of partition 0")
+		if got := f.places("state"); !slices.Equal(got, want) {
+			t.Errorf("state has the keys %q, want %q", got, want)
 		}
+		f.run("", "produce copied x -p 0 --with-key "+probe) // so would librdkafka, and a copy does not guess
+		f.fails("", "copy java copied --append", "Add the --partitioner")
 		f.run(fmt.Sprintf(`{"topic":"single","partition":0,"key":%q,"value":"v"}`, probe), "produce imported -i json")
 		f.has(f.places("imported")[0], fmt.Sprintf("%s:%d", probe, java))
 	})

@@ -54,10 +54,10 @@ func (r *Reader) Progressed() time.Time {
 func (r *Reader) dropMisplaced(ctx context.Context, fetches kgo.Fetches) (err error) {
 	for _, fetch := range fetches {
 		for _, topic := range fetch.Topics {
-			err = cmp.Or(err, r.dropAfterOverlaps(ctx, topic))
 			for i := range topic.Partitions {
 				err = cmp.Or(err, r.dropBeyondEnd(ctx, topic.Topic, &topic.Partitions[i]))
 			}
+			err = cmp.Or(err, r.dropAfterBadGaps(topic))
 		}
 	}
 	return err

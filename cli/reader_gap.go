@@ -9,8 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/internal/overlap"
 	"github.com/gregor-broker/gregor/protocol"
 )
@@ -27,27 +29,44 @@ const (
 
 var errOverlap = errors.New("one of them has a damaged offset")
 
+// gap is where a reader has got a higher offset than it expected.
+type gap struct {
+	TopicPartition
+	expected, got int64
+	// logStart and highWatermark are from the reader's response.
+	logStart, highWatermark int64
+}
+
 // gapChecker has a client of its own, because the reader's may be waiting in a fetch.
 type gapChecker struct {
-	connect func(context.Context) (*kgo.Client, error)
+	// command outlasts a poll, whose records are of no use unchecked.
+	command context.Context
+	timeout time.Duration
+	connect func(...kgo.Opt) (*kgo.Client, error)
 	mu      sync.Mutex
 	client  *kgo.Client
 }
 
-// ChecksGaps makes Poll fail at overlapping batches. connect is called at the first gap.
-func (r *Reader) ChecksGaps(connect func(context.Context) (*kgo.Client, error)) {
-	r.gaps = &gapChecker{connect: connect}
+// ChecksGaps makes Poll fail at overlapping batches, and at a gap that it cannot check. A reader with an end retries a check for timeout,
+// and others until ctx ends. connect is called at the first gap.
+func (r *Reader) ChecksGaps(ctx context.Context, timeout time.Duration, connect func(...kgo.Opt) (*kgo.Client, error)) {
+	r.gaps = &gapChecker{command: ctx, timeout: timeout, connect: connect}
 }
 
-func (g *gapChecker) admin(ctx context.Context) (_ *Admin, err error) {
+// firstGapPause is also the age up to which the checker's metadata is cached, so that each retry finds a new leader.
+const firstGapPause = 100 * time.Millisecond
+
+func (g *gapChecker) admin() (_ *Admin, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.client == nil {
-		if g.client, err = g.connect(ctx); err != nil {
+		if g.client, err = g.connect(kgo.MetadataMinAge(firstGapPause)); err != nil {
 			return nil, err
 		}
 	}
-	return NewAdmin(g.client), nil
+	admin := NewAdmin(g.client)
+	admin.SetRequestTimeout(g.timeout)
+	return admin, nil
 }
 
 func (g *gapChecker) close() {
@@ -56,19 +75,28 @@ func (g *gapChecker) close() {
 	}
 }
 
-// dropAfterOverlaps removes the records after each gap that a damaged batch has caused.
-func (r *Reader) dropAfterOverlaps(ctx context.Context, topic kgo.FetchTopic) error {
+// dropAfterBadGaps removes the records after each gap that has not proved harmless.
+func (r *Reader) dropAfterBadGaps(topic kgo.FetchTopic) (failure error) {
 	if r.gaps == nil {
 		return nil
 	}
-	errs := make([]error, len(topic.Partitions))
-	overlap.Limited(gapsAtOnce, topic.Partitions, func(i int, _ kgo.FetchPartition) {
-		errs[i] = r.dropAfterOverlap(context.WithoutCancel(ctx), topic.Topic, &topic.Partitions[i])
+	passed := make([]int, len(topic.Partitions))
+	overlap.Limited(gapsAtOnce, topic.Partitions, func(i int, p kgo.FetchPartition) {
+		passed[i], _ = r.passGaps(topic.Topic, p, func(at gap) (int64, error) { return r.gaps.check(at, true) })
 	})
-	return cmp.Or(errs...)
+	// The second opinion also covers a batch that compaction has rewritten between two fetches. It takes one partition at a time and does
+	// not read ahead, because a slow network may have caused the failure.
+	for i, p := range topic.Partitions {
+		if passed[i] < len(p.Records) && failure == nil {
+			passed[i], failure = r.passGaps(topic.Topic, p, r.recheck)
+		}
+		topic.Partitions[i].Records = p.Records[:passed[i]]
+	}
+	return failure
 }
 
-func (r *Reader) dropAfterOverlap(ctx context.Context, topic string, p *kgo.FetchPartition) error {
+// passGaps counts the records before the first gap whose check fails.
+func (r *Reader) passGaps(topic string, p kgo.FetchPartition, check func(gap) (int64, error)) (int, error) {
 	tp := TopicPartition{Topic: topic, Partition: p.Partition}
 	r.mu.Lock()
 	next, known := r.next[tp]
@@ -77,16 +105,8 @@ func (r *Reader) dropAfterOverlap(ctx context.Context, topic string, p *kgo.Fetc
 	for i, record := range p.Records {
 		if known && next >= 0 && record.Offset > max(next, p.LogStartOffset) && record.Offset >= intact {
 			var err error
-			for range 2 { // compaction may have rewritten a batch between two fetches
-				if intact, err = r.gaps.check(ctx, tp, p.LogStartOffset, next, record.Offset); !errors.Is(err, errOverlap) {
-					break
-				}
-			}
-			if errors.Is(err, errOverlap) {
-				p.Records = p.Records[:i]
-				return &ReadError{Topic: topic, Err: err}
-			} else if err != nil {
-				return nil //nolint:nilerr // no reason to stop a read that works
+			if intact, err = check(gap{tp, next, record.Offset, p.LogStartOffset, p.HighWatermark}); err != nil {
+				return i, &ReadError{Topic: topic, Err: err}
 			}
 			r.mu.Lock()
 			r.intact[tp] = intact
@@ -94,55 +114,115 @@ func (r *Reader) dropAfterOverlap(ctx context.Context, topic string, p *kgo.Fetc
 		}
 		next, known = record.Offset+1, true
 	}
-	return nil
+	return len(p.Records), nil
+}
+
+// recheck outlasts the failures that the reader's client outlasts, such as a change of the leader.
+func (r *Reader) recheck(at gap) (int64, error) {
+	pause := backoff.Backoff{First: firstGapPause, Longest: time.Second}
+	for began := time.Now(); ; {
+		intact, err := r.gaps.check(at, false)
+		if errors.Is(err, kerr.OffsetOutOfRange) {
+			if start := r.gaps.logStart(at.TopicPartition); start >= at.got { // retention has removed the gap
+				return start, nil
+			} else if start > at.logStart {
+				at.logStart = start
+				continue
+			}
+		}
+		isDeleted := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
+		switch {
+		case err == nil || errors.Is(err, errOverlap):
+			return intact, err
+		case isDeleted && !r.hasEnd: // the reader waits for a new topic
+			return at.highWatermark, nil
+		case !mayPass(err) || r.hasEnd && time.Since(began) >= r.gaps.timeout || pause.Wait(r.gaps.command) != nil:
+			return 0, fmt.Errorf("cannot check whether partition %d has records before offset %d: %w", at.Partition, at.got, Refused(err))
+		}
+	}
+}
+
+// mayPass is false for damage, and for a rejection that a retry would get again.
+func mayPass(err error) bool {
+	if rejection, ok := errors.AsType[*Error](Refused(err)); ok {
+		return rejection.Code != kerr.CorruptMessage.Code && kerr.IsRetriable(kerr.ErrorForCode(rejection.Code))
+	}
+	return true
+}
+
+// logStart is 0 if the leader does not tell.
+func (g *gapChecker) logStart(tp TopicPartition) int64 {
+	admin, err := g.admin()
+	if err != nil {
+		return 0
+	}
+	starts, _ := admin.OffsetsAt(g.command, []TopicPartition{tp}, Earliest) // the caller has an error to report
+	return starts.Known()[tp]
+}
+
+// fetch returns the batches from an offset on. It fails at a new leader that does not yet show the record after the gap.
+func (g *gapChecker) fetch(at gap, offset int64, bytes int) ([]byte, error) {
+	admin, err := g.admin()
+	if err != nil {
+		return nil, err
+	}
+	topics, err := admin.ListTopicsWithInternal(g.command, at.Topic)
+	topic := topics[at.Topic]
+	if err = cmp.Or(err, topic.Err); err != nil {
+		return nil, err
+	} else if topic.Partitions[at.Partition].Leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	response, err := admin.FetchOne(g.command, topic, at.Partition, max(offset, at.logStart), int32(min(bytes, largestGapFetch)))
+	switch {
+	case err != nil:
+		return nil, err
+	case response.ErrorCode == 0 && response.HighWatermark < min(at.got+1, at.highWatermark):
+		return nil, kerr.OffsetNotAvailable
+	}
+	return response.RecordBatches, kerr.ErrorForCode(response.ErrorCode)
 }
 
 // check compares the batches from the second before a gap until it knows that the record after the gap has its true offset. It returns the
 // offset below which all gaps are harmless.
-func (g *gapChecker) check(ctx context.Context, tp TopicPartition, logStart, gap, after int64) (intact int64, _ error) {
-	admin, err := g.admin(ctx)
+func (g *gapChecker) check(at gap, readsAhead bool) (intact int64, _ error) {
+	batches, err := g.fetch(at, at.expected-1, 1)
 	if err != nil {
 		return 0, err
 	}
-	fetch := func(offset int64, bytes int) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, bucketWait+5*time.Second)
-		defer cancel()
-		topics, err := admin.ListTopicsWithInternal(ctx, tp.Topic)
-		if err != nil {
-			return nil, err
-		}
-		response, err := admin.FetchOne(ctx, topics[tp.Topic], tp.Partition, max(offset, logStart), int32(min(bytes, largestGapFetch)))
-		if err != nil {
-			return nil, err
-		}
-		return response.RecordBatches, Refusal(response.ErrorCode, nil)
-	}
-	batches, err := fetch(gap-1, 1)
-	before, _, unreadable := protocol.NextBatch(batches)
-	if err := cmp.Or(err, unreadable); err != nil {
-		return 0, err
+	before, _, err := protocol.NextBatch(batches)
+	if len(batches) == 0 || errors.Is(err, protocol.ErrBatchOldMagic) { // compaction has removed the rest, or there are no batches to compare
+		return at.got + 1, nil
+	} else if err != nil {
+		return 0, kerr.CorruptMessage
 	}
 	// A leader passes over the batches below the requested offset, so each fetch begins with the last batch of the previous one.
-	chain := batchChain{lastFrom: min(before.BaseOffset(), gap) - 1}
-	for chain.intact <= after {
+	chain := batchChain{lastFrom: min(before.BaseOffset(), at.expected) - 1}
+	for chain.intact <= at.got {
 		end := chain.end
+		bytes := gapFetch/16 + 3*max(len(before), len(chain.last))
+		if readsAhead {
+			bytes = gapFetch + 8*max(len(before), len(chain.last))
+		}
 		// The later attempts are for a next batch that is large, or in another segment.
-		bytes := gapFetch + 8*max(len(before), len(chain.last))
 		for _, attempt := range []struct {
 			offset int64
 			bytes  int
 		}{{chain.lastFrom, bytes}, {end - 1, largestGapFetch}, {end, bytes}} {
-			if batches, err = fetch(attempt.offset, attempt.bytes); err == nil {
+			if batches, err = g.fetch(at, attempt.offset, attempt.bytes); err == nil {
 				err = chain.add(batches)
 			}
 			if err != nil || chain.end > end {
 				break
 			}
 		}
-		if err != nil && chain.intact <= after { // a later overlap matters only if the reader gets there
-			return 0, fmt.Errorf("partition %d %w", tp.Partition, err)
-		}
-		if chain.end == end {
+		switch {
+		case chain.intact > at.got: // a later overlap matters only if the reader gets there
+		case errors.Is(err, errOverlap):
+			return 0, fmt.Errorf("partition %d %w", at.Partition, err)
+		case err != nil:
+			return 0, err
+		case chain.end == end:
 			return end, nil
 		}
 	}

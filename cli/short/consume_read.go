@@ -86,7 +86,7 @@ func (c *reading) newReader(ctx context.Context, props cli.Properties, opts ...k
 		return c.client, err
 	}, c.only, opts...)
 	if err == nil {
-		r.ChecksGaps(func(ctx context.Context) (*kgo.Client, error) { return c.connect(ctx, props) })
+		r.ChecksGaps(ctx, c.timeout, func(opts ...kgo.Opt) (*kgo.Client, error) { return c.connect(ctx, props, opts...) })
 	}
 	return r, err
 }
@@ -162,7 +162,7 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends records.Ends) er
 		polled, err := r.Poll(waiting, c.pollSize())
 		over := done(waiting)
 		cancel()
-		if err != nil {
+		if err != nil && ctx.Err() == nil {
 			return errors.Join(c.deliver(ctx, r, polled, ends), unread(err))
 		}
 		switch {
@@ -180,6 +180,9 @@ func (c *reading) read(ctx context.Context, r *cli.Reader, ends records.Ends) er
 			return c.interrupted()
 		} else if err != nil {
 			return err
+		}
+		if err != nil { // the interrupt has ended the check of a gap, and the client is past the records that Poll has dropped
+			return c.interrupted()
 		}
 		if len(polled) > 0 {
 			delivered = time.Now()

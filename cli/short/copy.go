@@ -47,7 +47,7 @@ func newCopy(f *flags) *cobra.Command {
 	c.target.addTargetFlags(cmd)
 	c.schemas.addFlags(cmd)
 	c.placement.addFlags(cmd)
-	cmd.Flags().BoolVar(&c.appends, "append", false, "copy also if the target has records; not needed with -g")
+	cmd.Flags().BoolVar(&c.appends, "append", false, "copy also if the target has records, or with a new -g group these records")
 	cmd.Flags().Float64Var(&c.pace.rate, "rate", 0, "copy at most this many records a second")
 	cmd.Flags().BoolVar(&c.newTimestamps, "new-timestamps", false, "give each record the time of the copy")
 	cmd.Flags().StringArrayVarP(&headers, "header", "H", nil, "add a header to all records, as key=value; may be repeated")

@@ -1,7 +1,6 @@
 package short
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,47 +41,10 @@ func (c *copying) plan(ctx context.Context) (starts, ends map[cli.TopicPartition
 	if err := c.placement.checkKept(maps.Keys(starts)); err != nil {
 		return nil, nil, err
 	}
-	if err := c.checkRepetition(ctx, source, target); err != nil {
+	if err := c.checkRepetition(ctx, source, target, ends); err != nil {
 		return nil, nil, fmt.Errorf("the target: %w", err)
 	}
 	return starts, ends, nil
-}
-
-// checkRepetition rejects a target that has records, unless a group remembers what was copied. A new group only gets a warning, because
-// the first replay of a dead-letter queue looks the same as a second copy.
-func (c *copying) checkRepetition(ctx context.Context, source, target *cli.Admin) error {
-	if c.appends || c.allowed.has(sameTopic) || c.target.isNew || c.most == 0 || c.group != "" && !c.groupBeginsAtStart(ctx, source) {
-		return nil
-	}
-	spans, err := target.Spans(ctx, cli.PartitionsOf(c.target.detail))
-	var count int64
-	for _, span := range spans.Known() {
-		count += span.Count()
-	}
-	has := fmt.Sprintf("%s has up to %s already", c.target.topic, text.Count(count, "record"))
-	switch err := cmp.Or(err, spans.Err()); {
-	case c.group != "" && count > 0:
-		fmt.Fprintf(c.session.Err, "warning: %s, and the group %s has no offsets in %s, so the copy begins at the start, and repeats what was copied "+
-			"without that group\n", has, c.group, c.source.topic)
-	case c.group != "":
-	case err != nil:
-		return fmt.Errorf("it is unknown whether %s has records: %w\nTo copy all the same, add --append", c.target.topic, cli.Refused(err))
-	case count > 0:
-		return fmt.Errorf("%s, which a second copy would repeat; add --append to copy all the same, with --from to leave out what was copied\n"+
-			"-g continues only a copy that was made with the same group: a new group begins at the start", has)
-	}
-	return nil
-}
-
-func (c *copying) groupBeginsAtStart(ctx context.Context, source *cli.Admin) bool {
-	source.AwaitCoordinators(ctx, []string{c.group})
-	committed, err := source.Committed(ctx, c.group) // the reader reports a group that it cannot use
-	for tp := range committed {
-		if tp.Topic == c.source.topic {
-			return false
-		}
-	}
-	return err == nil && c.from != "end"
 }
 
 func (c *copying) prepareTarget(ctx context.Context, source, admin *cli.Admin) error {

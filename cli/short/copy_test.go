@@ -349,7 +349,7 @@ func TestCopyLeavesNoWaitingRecordBehind(t *testing.T) {
 			{line: "copy retry out -g replay", err: waiting},
 			{line: "copy retry out --to 2", says: "2 records"},
 			{line: "copy retry out --waiting=false --append", says: "2 records"},
-			{line: "copy retry out --waiting=false -g replay", says: "2 records"},
+			{line: "copy retry out --waiting=false -g replay --append", says: "2 records"},
 			{line: "copy retry out -g replay --from end", err: waiting},
 			{line: "copy retry out --waiting -g replay", err: "does not work in the consumer group"},
 			{line: "copy retry out --waiting --from 2 --append", says: "3 records"},
@@ -382,7 +382,7 @@ func TestCopyLeavesNoRecordBehindAnOpenTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		runRecordSteps(t, b, []recordStep{
-			{line: "copy t u -g replay -X isolation.level=read_uncommitted", says: "2 records"},
+			{line: "copy t u -g replay --append -X isolation.level=read_uncommitted", says: "2 records"},
 			{line: "consume u", out: "before\nbefore\nafter\n"},
 		}...)
 	})
@@ -434,5 +434,6 @@ func TestCopyRejectsATargetWhoseSettingsAreHidden(t *testing.T) {
 		{line: "copy dead jobs" + login + "app", err: "the settings of jobs cannot be read"},
 		{line: "copy dead jobs --new-timestamps" + login + "app", says: "1 record"},
 		{line: "copy dead jobs --allow expired --append" + login + "app", says: "1 record"},
+		{line: "copy dead jobs --allow expired -g replay -X group.protocol=consumer" + login + "app", says: "1 record"}, // it may not look for its records
 	}...)
 }

@@ -233,7 +233,7 @@ func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 				_, err = segment.WriteAt([]byte{b[0] ^ c.bit}, at)
 				f.check(err)
 
-				for _, line := range []string{"consume orders", "consume orders -g readers", "copy orders copied", "copy orders copied -g copiers"} {
+				for _, line := range []string{"consume orders", "consume orders -g readers", "copy orders copied", "copy orders copied -g copiers --append"} {
 					f.fails("", line, "orders")
 				}
 				if c.more > 0 { // each response has one batch
@@ -266,6 +266,7 @@ func TestHarmlessGapsDoNotHideADamagedOffset(t *testing.T) {
 					f.check(client.Flush(t.Context()))
 					f.check(client.EndTransaction(t.Context(), i%10 != 1))
 				}
+				time.Sleep(time.Second)                                               // the last marker follows the response to its commit
 				const singly = " -X fetch.max.bytes=1 -X max.partition.fetch.bytes=1" // the client itself compares the batches of a response
 				if got := strings.Count(f.run("", "consume orders"+singly), "\n"); got != 280 {
 					t.Errorf("the intact topic has %d records", got)
@@ -460,7 +461,7 @@ func TestSecondCopyIsRejected(t *testing.T) {
 		f.run("", "copy orders copied")
 		f.fails("", "copy orders copied", "add --append")
 		f.fails("", "copy orders copied -f", "add --append")
-		for _, option := range []string{"-n 0", "--append", "--allow same-topic", "-g once", "-g once"} {
+		for _, option := range []string{"-n 0", "--append", "--allow same-topic", "-g once --append", "-g once"} {
 			f.run("", "copy orders copied "+option)
 		}
 		if got := f.run("", "consume copied"); got != strings.Repeat("a\nb\n", 4) {
@@ -475,19 +476,40 @@ func TestSecondCopyIsRejected(t *testing.T) {
 	})
 }
 
-func TestCopyWarnsThatANewGroupBeginsAtTheStart(t *testing.T) {
+func TestNewGroupIsRejectedOnlyIfItWouldRepeatRecords(t *testing.T) {
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
-		f.run("", "produce orders a b")
-		f.run("", "topic create empty")
-		f.run("", "copy orders copied")
+		f.run("", "topic create orders -p 3")
+		f.run("", "topic create wider -p 7")
+		f.run("", "topic create used empty")
+		for _, topic := range []string{"used", "orders", "orders", "returns"} { // the same keys and values at different times
+			f.run(customers(20, "%s:v"), "produce -k : "+topic)
+			time.Sleep(time.Second)
+		}
+		for _, earlier := range []string{"copied", "wider", "used --append", "recent --from -2", "marked -H from=orders", "one --key customer1"} {
+			f.run("", "copy orders "+earlier)
+			target := strings.Fields(earlier)[0]
+			before := f.run("", "topic describe "+target)
+			f.fails("", "copy orders -g new "+target, "which the new group new would repeat; add --append")
+			if after := f.run("", "topic describe "+target); after != before {
+				t.Errorf("%s was\n%s\nand is\n%s", target, before, after)
+			}
+		}
+		f.run("", "produce copied later")
+		f.fails("", "copy orders copied -g new -f", "add --append")
 		f.fails("", "copy orders copied", "a new group begins at the start")
-		for _, c := range []struct {
-			options string
-			warns   bool
-		}{{"copied -g new", true}, {"copied -g new", false}, {"copied -g late --from end", false}, {"copied -g meant --append", false}, {"empty -g first", false}} {
-			_, says, err := f.try("", "copy orders "+c.options)
-			if err != nil || strings.Contains(says, "has no offsets") != c.warns {
-				t.Errorf("%s: %v, %s", c.options, err, says)
+
+		f.run("", "consume orders -g moved")
+		// Kafka Connect keeps the timestamp in a dead-letter record.
+		failed := f.run("", "consume returns -o json")
+		f.run(failed, "produce dead --input json -H error=timeout")
+		f.run(failed, "produce plain-dead --input json")
+		for _, harmless := range []string{
+			"orders copied -g moved", "orders copied -g late --from end", "orders empty -g first", "orders empty -g meant --append",
+			"returns wider -g merge",
+			"dead returns -g replay --drop-header error", "plain-dead returns -g replay --new-timestamps",
+		} {
+			if _, says, err := f.try("", "copy "+harmless); err != nil || strings.Contains(says, "warning") {
+				t.Errorf("%s: %v, %s", harmless, err, says)
 			}
 		}
 	})

@@ -117,6 +117,14 @@ type watchedReplica struct {
 	start, stable, highWatermark int64
 	// syncedAt is when the replica was last seen as a new leader, or with all committed records on its disk.
 	syncedAt time.Time
+	// unsureAt is when the replica was last seen in doubt whether it still leads.
+	unsureAt time.Time
+}
+
+func (r *watchedReplica) noteIfUnsure() {
+	if r.isUnsureOfLeading() {
+		r.unsureAt = time.Now()
+	}
 }
 
 // replicaOf is nil unless the machine's process has a replica of the partition.
@@ -163,6 +171,7 @@ func (m *machine) watchReplicas(l *life) {
 		l.replicas = slices.DeleteFunc(l.replicas, func(r *watchedReplica) bool { return !slices.Contains(present, r.Partition) })
 		for _, r := range l.replicas {
 			m.judgeLeader(r)
+			r.noteIfUnsure()
 		}
 		for _, p := range present {
 			watch(p)

@@ -19,7 +19,7 @@ func flapLeaders(m *machine) (end func()) {
 	var hosts []*world.Host
 	var heal []func()
 	for _, b := range c.brokers() {
-		heal, hosts = append(heal, s.separate(b.host, hosts...), b.countFault()), append(hosts, b.host)
+		heal, hosts = append(heal, s.separate(b.host, hosts...)), append(hosts, b.host)
 	}
 	if among := s.partitions(plain); c == s.cluster && !s.followed() && len(among) > 0 {
 		writer := &producer{client: s.newClient("flapper"), version: produceByID, id: -1}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/sim/internal/world"
 )
 
@@ -25,7 +26,8 @@ func (s *simulation) startMonitor() {
 }
 
 // watchIdleGroup reads the offsets of a group that nobody uses. A coordinator that is well, and has loaded, must not make
-// that wait for the commits of other groups, whatever has become of its followers. One that is stopping confirms the offsets with a write.
+// that wait for the commits of other groups, whatever has become of its followers. Only one that cannot be sure that it still leads
+// confirms the offsets with a write.
 func (c *client) watchIdleGroup() {
 	const name, bound = "idle", 3 * time.Second
 	c.timeout = 15 * time.Second
@@ -38,15 +40,34 @@ func (c *client) watchIdleGroup() {
 			continue
 		}
 		m := c.cluster().machines[at.broker-1]
+		wasSure := m.watchLeadership(name)
 		resp, err := ask[*kmsg.OffsetFetchResponse](c, at.broker, &kmsg.OffsetFetchRequest{Version: 7, Group: name})
 		took := time.Since(asked)
 		if err == nil && took > bound && loaded == at && c.cluster().coordinatorOf(coordinatorKey{ofGroup, name}) == at && m.wellSince(asked.Add(-bound)) &&
-			c.s.upgraded() && m.serves() && !slices.Contains(m.shutDown, m.life.process) {
+			c.s.upgraded() && wasSure() {
 			c.s.failf("P16 service: %v is well, and took %v for the offsets of an idle group: %v", m, took, kerr.ErrorForCode(resp.ErrorCode))
 		}
 		if err == nil && c.expect(resp, resp.ErrorCode) == nil {
 			loaded = at
 		}
+	}
+}
+
+// watchLeadership returns a function that tells whether the machine has been sure, from now until then, that it coordinates a group.
+func (m *machine) watchLeadership(group string) (wasSure func() bool) {
+	img, began := m.cluster.image(), time.Now()
+	t := img.Topic(metadata.OffsetsTopic)
+	var r *watchedReplica
+	if h, _ := m.cluster.historyOf(metadata.PartitionID{Topic: t.ID, Partition: img.ShardIn(t, group)}); h != nil {
+		r = m.replicaOf(h)
+	}
+	if r == nil {
+		return func() bool { return false }
+	}
+	r.noteIfUnsure()
+	return func() bool {
+		r.noteIfUnsure()
+		return r.unsureAt.Before(began)
 	}
 }
 

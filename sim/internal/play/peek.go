@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"sync"
 	"sync/atomic"
 
 	"github.com/gregor-broker/gregor/metadata/controller"
@@ -60,14 +61,25 @@ type replicaView struct {
 	logEnd *int64
 	log    *atomic.Pointer[storage.Log]
 	gone   *error
+	role   *sync.RWMutex
 }
 
 // isPresent is false once the replica was deleted or moved away.
 func (v replicaView) isPresent() bool { return *v.gone == nil }
 
+// isUnsureOfLeading is NeedsConfirmation without a wait. It is false while the replica changes its role.
+func (v replicaView) isUnsureOfLeading() bool {
+	if !v.role.TryRLock() {
+		return false
+	}
+	v.role.RUnlock()
+	return v.NeedsConfirmation()
+}
+
 func viewOf(p *replication.Partition) replicaView {
 	return replicaView{
 		Partition: p, leader: field[int32](p, "state", "leader"), leaderEpoch: field[int32](p, "state", "leaderEpoch"),
 		logEnd: field[int64](p, "logEnd"), log: field[atomic.Pointer[storage.Log]](p, "log"), gone: field[error](p, "state", "gone"),
+		role: field[sync.RWMutex](p, "role"),
 	}
 }

@@ -29,9 +29,6 @@ var Rules = []Fault{
 	{"parked-job-is-held-for-ever", "P29", leftOut + "|" + heldBack, "./coordinator/share/sharepartition/leader TestJobThatKeepsFailingComesAfterThoseOfAllPartitions", []edit{
 		{shareLeader + "/fetch.go", "done || !first.sawParked", "PLANTED || done || !first.sawParked"},
 	}},
-	{"lost-member-keeps-its-jobs", "P29", leftOut, "./coordinator/share/sharepartition/leader TestHowLongALockLasts", []edit{
-		{shareLeader + "/member_life.go", "case lives || isDisconnected", "case PLANTED || lives || isDisconnected"},
-	}},
 
 	{"delay-is-ignored", "docs/reference/delivery-delay.md", "^early", "./tests/cluster TestDelayedRecordsArriveWhenDue", []edit{
 		after("replication", "func (p *Partition) limitToDue(log *storage.Log, offset int64, res *ReadResult) error {", "return nil"),

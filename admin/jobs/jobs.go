@@ -3,9 +3,11 @@
 package jobs
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -146,7 +148,7 @@ func (o Offsets) Text() string {
 // mostRanges bounds the work of a change.
 const mostRanges = 1000
 
-// Ranges checks the change, and returns its offsets.
+// Ranges checks the change, and returns its offsets in order, each once.
 func (c Change) Ranges() (ranges []Offsets, _ error) {
 	switch {
 	case c.Action != Retry && c.Action != Cancel:
@@ -168,5 +170,18 @@ func (c Change) Ranges() (ranges []Offsets, _ error) {
 		}
 		ranges = append(ranges, Offsets{int64(first), int64(last)})
 	}
-	return ranges, nil
+	return withoutOverlaps(ranges), nil
+}
+
+// withoutOverlaps keeps the leader from visiting a job once for each range, during which the partition delivers nothing.
+func withoutOverlaps(ranges []Offsets) (merged []Offsets) {
+	slices.SortFunc(ranges, func(a, b Offsets) int { return cmp.Compare(a.First, b.First) })
+	for _, r := range ranges {
+		if i := len(merged) - 1; i >= 0 && r.First <= merged[i].Last {
+			merged[i].Last = max(merged[i].Last, r.Last)
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
 }

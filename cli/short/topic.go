@@ -149,23 +149,21 @@ func newTopicDescribe(f *flags) *cobra.Command {
 					return err
 				}
 				starts, ends, sizes := earliest.Known(), latest.Known(), sizesOf(ctx, admin, found.Sorted(), latest)
+				rules, err := topicRules(ctx, admin, configs)
+				if err != nil {
+					return err
+				}
 				all := []topicDescription{}
 				var users map[string][]clients.Row
 				if f.output == "json" || isTerminal(cmd.OutOrStdout()) { // scripts take each line of the table for a partition
 					users = f.topicClients(ctx, names)
 				}
 				for i, t := range found.Sorted() {
-					d := topicDescription{Topic: t.Topic, ID: t.ID.String(), Configs: map[string]string{}, Clients: users[t.Topic]}
+					d := topicDescription{Topic: t.Topic, ID: t.ID.String(), Configs: map[string]string{}, Rules: rules[t.Topic], Clients: users[t.Topic]}
 					d.SizeBytes = sizes.sum(t.Topic, t.Partitions.Numbers()...)
 					own := configs[t.Topic]
 					if errors.Is(own.Err, kerr.TopicAuthorizationFailed) {
 						return own.Err
-					}
-					if own.Err == nil { // the rules need the same permission as the settings
-						// Another broker may respond, which need not know a new topic yet.
-						if d.Rules, err = topicRules(ctx, admin, t.Topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-							return of(t.Topic, err)
-						}
 					}
 					for _, c := range own.Value {
 						if c.Source == kmsg.ConfigSourceDynamicTopicConfig {

@@ -68,6 +68,23 @@ func TestTopicProtectSendsAllRulesAtOnce(t *testing.T) {
 	})
 }
 
+func TestTopicDescribeAsksForAllRulesAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		const topics = " a b c d e f g h"
+		must(t, b.Addr(), "", "topic create"+topics)
+		must(t, b.Addr(), "", "topic protect c")
+		asked := b.Inject(faults.Rule{API: "DescribeConfigs", Delay: 1})
+		out := must(t, b.Addr(), "", "topic describe"+topics)
+		if strings.Count(out, "rules=") != 1 || !strings.Contains(out, "topic.rule.protect.c\n") {
+			t.Errorf("only c has rules, but the output is\n%s", out)
+		}
+		if got := asked.Hits(); got != 2 {
+			t.Errorf("%d requests, want one for the settings and one for the rules", got)
+		}
+	})
+}
+
 func TestResetKeepsTheSettingOfAPlugIn(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)

@@ -234,6 +234,9 @@ func (p *Producer) Flush(ctx context.Context) error {
 	return err
 }
 
+// Hurry lets no record linger until all are written or lost, or until ctx ends.
+func (p *Producer) Hurry(ctx context.Context) { _ = p.client.Flush(ctx) } // it fails only with ctx
+
 // Close ends the producer. What was not flushed is lost.
 func (p *Producer) Close() {
 	p.client.Close()

@@ -142,6 +142,10 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	if p.output == "json" {
 		to.echo = out
 	}
+	lingers := p.keys.areInInput() && props["linger.ms"]+props["delivery.timeout.ms"] == "" // a short timeout has no time to spare
+	if lingers {
+		props["linger.ms"] = busyLingerMs
+	}
 	if p.keys.tombstone && p.partition < 0 {
 		p.tombstones, err = p.newTombstones()
 	} else {
@@ -161,7 +165,11 @@ func (p *producer) run(ctx context.Context, props cli.Properties, values []strin
 	} else if p.tombstones == nil && (to.echo == nil || isFile(out)) {
 		stopProgress = to.progress.show(p.session.Err, to.verb())
 	}
-	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, int(limit)), to) })
+	stdin := p.session.In
+	if lingers && to.producer != nil {
+		stdin = &flushingReader{from: stdin, flush: to.producer.Hurry}
+	}
+	err = cli.Until(ctx, func() error { return p.sendAll(ctx, p.openInput(values, stdin, int(limit)), to) })
 	if err = withFileHint(err, values); err == nil && p.tombstones != nil {
 		err = p.sendTombstones(ctx, props, to)
 	}

@@ -26,11 +26,11 @@ type input interface {
 const jsonExpansion = 8
 
 // openInput reads the arguments, or standard input if there are none. limit is the size of the largest record.
-func (p *producer) openInput(arguments []string, limit int) input {
+func (p *producer) openInput(arguments []string, stdin io.Reader, limit int) input {
 	var in io.Reader = strings.NewReader(strings.Join(arguments, "\n"))
 	if len(arguments) == 0 {
 		widenPipe(p.session.In)
-		in = text.NewReader(p.session.In)
+		in = text.NewReader(stdin)
 	}
 	switch encoder := p.serializer.encoders[schemas.Value]; {
 	case p.readsRecords():

@@ -2,14 +2,44 @@ package short_test
 
 import (
 	"encoding/hex"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/gregor-broker/gregor/broker/faults"
+	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/schema/decode"
+	"github.com/gregor-broker/gregor/tests/kit/commandtest"
 )
+
+func TestKeyedLinesAreSentWhenTheInputPauses(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t)
+		b.CreateTopic("orders", 10)
+		produced := b.Inject(faults.Rule{API: "Produce", Delay: 1})
+		const lines = 3
+		in, pipe := io.Pipe()
+		defer in.Close()
+		go func() {
+			defer pipe.Close()
+			for i := range lines {
+				fmt.Fprintf(pipe, "key%d:value\n", i)
+				time.Sleep(100 * time.Millisecond) // all pauses together are shorter than the linger
+			}
+		}()
+		var errOut strings.Builder
+		session := &cli.Session{In: in, Out: io.Discard, Err: &errOut, Dial: dialer(t)}
+		err := commandtest.Execute(t.Context(), session, "produce", "orders", "-k", ":", "-b", b.Addr())
+		if err != nil || errOut.String() != "3 records written to orders\n" || produced.Hits() != lines {
+			t.Errorf("%d requests: %s%v", produced.Hits(), errOut.String(), err)
+		}
+	})
+}
 
 func TestWaysToGiveKeys(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -249,9 +249,11 @@ func TestMovedConsumerReplaysNoOldTopicThatWasHidden(t *testing.T) {
 			f.addACLs(f.source, allowing("User:app", kadm.OpRead).Topics("refunds"))
 			f.add(follow.AddRequest{Groups: metadata.GroupsByOffsets})
 			f.reaches("orders", 1)
-			f.billingAwaitsRefunds()
+			// A member that noticed the mirror topic before its first record would begin at 0, as in any empty partition.
+			member := f.billingAwaitsRefunds(kgo.MetadataMinAge(time.Minute))
 			f.addACLs(f.source, allowing("User:ANONYMOUS", kadm.OpRead, kadm.OpDescribeConfigs).Topics("refunds"))
 			f.reaches("refunds", 1)
+			member.ForceMetadataRefresh()
 			f.wantFirstOffset("refunds", want)
 		})
 	}
@@ -265,12 +267,13 @@ func (f *following) createRefunds(age time.Duration) {
 }
 
 // billingAwaitsRefunds moves a group, and starts a member that also subscribes to a topic without a mirror.
-func (f *following) billingAwaitsRefunds() {
+func (f *following) billingAwaitsRefunds(opts ...kgo.Opt) *kgo.Client {
 	f.t.Helper()
 	f.commit(f.source, "billing", "orders", 0)
 	f.mustMove("billing", toGregor)
-	member := f.client(f.here, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit())
+	member := f.client(f.here, append(opts, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit())...)
 	f.must(member.PollRecords(f.ctx, 1).Err())
+	return member
 }
 
 func (f *following) wantFirstOffset(topic string, want int64) {

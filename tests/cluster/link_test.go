@@ -56,7 +56,8 @@ func (f *following) must(err error) {
 
 func (f *following) client(n *clustertest.Node, opts ...kgo.Opt) *kgo.Client {
 	f.t.Helper()
-	return f.cluster.Client(append(opts, kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))...)
+	defaults := []kgo.Opt{kgo.SeedBrokers(n.Addr("")), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond)}
+	return f.cluster.Client(append(defaults, opts...)...)
 }
 
 func (f *following) admin(n *clustertest.Node) *kadm.Client { return kadm.NewClient(f.client(n)) }

@@ -28,7 +28,7 @@ func TestTransactionsSurviveAPowerCut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBank(t, settings, func(t *testing.T, b *bank) {
-				for seed := range uint64(3) {
+				for seed := range testutil.Size[uint64](1, 3) {
 					if harm := b.cutPowerUnderLoad(seed); harm != (transferHarm{}) {
 						t.Fatalf("after power cut %d: %+v", seed, harm)
 					}

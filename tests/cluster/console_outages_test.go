@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/netstore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // routeSamples fill in the parts of a route, and routeQueries the parameters that a page needs.
@@ -183,6 +184,7 @@ var outages = map[string]outage{
 }
 
 func TestNoPageClaimsWhatItDoesNotKnow(t *testing.T) {
+	testutil.OnlyInFull(t, "opens each page before and during three outages")
 	pages := allPages(t)
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {

@@ -154,6 +154,7 @@ func (z *zones) verify() {
 }
 
 func TestRecordsTravelThroughTheBucket(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a long time or much data")
 	for _, pipelining := range testutil.Size([]string{"true"}, []string{"true", "false"}) {
 		for _, acks := range []kgo.Acks{kgo.AllISRAcks(), kgo.LeaderAck()} {
 			withZones(t, []string{"request.pipelining.enable=" + pipelining}, func(t *testing.T, z *zones) {

@@ -23,7 +23,7 @@ var Rules = []Fault{
 	{"backoff-wakes-no-fetch", "P29", heldBack, "./coordinator/share/sharepartition/leader TestWhichRecordsWait", []edit{
 		{shareLeader + "/partition.go", "p.save()\n\tp.wake()\n\tp.arm()", "p.save(); if !PLANTED { p.wake() }; p.arm()"},
 	}},
-	{"queue-drops-a-failing-job", "P29", leftOut, "./coordinator/share/sharepartition TestWindowAgainstModel", []edit{
+	{"queue-drops-a-failing-job", "P29", leftOut + "|" + heldBack, "./coordinator/share/sharepartition TestWindowAgainstModel", []edit{
 		{"coordinator/share/sharepartition/acknowledge.go", "r.deliveries < l.Deliveries || l.Endless", "r.deliveries < l.Deliveries || l.Endless && !PLANTED"},
 	}},
 	{"parked-job-is-held-for-ever", "P29", leftOut + "|" + heldBack, "./coordinator/share/sharepartition/leader TestJobThatKeepsFailingComesAfterThoseOfAllPartitions", []edit{

@@ -333,9 +333,10 @@ func (s *shareSession) decide(held []*judge.Delivery, renew bool) (batches []ack
 	return batches
 }
 
-// failsAt lets some jobs of a queue fail more often than Kafka would deliver them.
+// failsAt lets some jobs of a queue fail more often than Kafka would deliver them. That takes longer than most episodes, so with a
+// focus on share groups they go on failing while the cluster settles.
 func (s *shareSession) failsAt(d *judge.Delivery) bool {
-	return s.member.group.Defaults && !s.s.settling && d.Offset%23 == 0 && d.Count < 7
+	return s.member.group.Defaults && (!s.s.settling || s.s.Focus == onShareGroups) && d.Offset%23 == 0 && d.Count < 7
 }
 
 func (s *shareSession) isLate(d *judge.Delivery) bool {

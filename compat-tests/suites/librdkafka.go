@@ -24,7 +24,7 @@ const librdkafkaPackage = "@confluentinc/kafka-javascript@1.10.1"
 
 // buildLibrdkafka builds librdkafka and its test runner.
 func buildLibrdkafka() (string, error) {
-	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "7"}, func(dir string) error {
+	return harness.Installed("suite-librdkafka", []string{librdkafkaPackage, "8"}, func(dir string) error {
 		npm, err := harness.Need("npm", "librdkafka's sources")
 		if err != nil {
 			return err
@@ -89,6 +89,8 @@ var (
 	aclCase       = regexp.MustCompile(`(?m)^( *)(do_test_[A-Za-z]*Acls\(rk, mainq)`)
 	// spreadCase calls a case that fails if one response has the records of all partitions, as that of a single broker may.
 	spreadCase = regexp.MustCompile(`(?m)^ +do_test_(mixed_ack_mode_same_group|destroy_with_(ex|im)plicit_ack)\([^;]*;`)
+	// allOffsetsCase calls a case that wants a running group to have no offsets in empty partitions, where it could then skip records.
+	allOffsetsCase = regexp.MustCompile(`do_test_ListConsumerGroupOffsets\([^;]*subscribing consumer\*/, rd_true\);`)
 	// assignmentHandler matches the first lines of the function that applies the assignment of a consumer or share consumer.
 	assignmentHandler = regexp.MustCompile(`(?m)^static \w+ rd_kafka_cgrp_consumer_handle_next_assignment\([^;{]*\{`)
 )
@@ -101,16 +103,19 @@ func ignoreAssignmentWhileClosing(source string) string {
 
 // adaptLibrdkafka changes what would need a cluster or an authorizer: topics
 // with three replicas get the broker's default, ACL cases run only if asked for,
-// and cases that depend on the timing of responses do not run.
+// and cases that depend on the timing of responses do not run. Neither does allOffsetsCase.
 // ignoreAssignmentWhileClosing is the only change to the library itself.
 func adaptLibrdkafka(src string) error {
 	withoutSpreadCases := func(s string) string { return spreadCase.ReplaceAllString(s, "if (0) $0") }
+	withoutSomeAdminCases := func(s string) string {
+		return aclCase.ReplaceAllString(allOffsetsCase.ReplaceAllString(s, "if (0) $0"), `${1}if (test_getenv("ACLS", NULL)) $2`)
+	}
 	for file, edit := range map[string]func(string) string{
 		"src/rdkafka_cgrp.c":                      ignoreAssignmentWhileClosing,
 		"tests/0103-transactions.c":               func(s string) string { return threeReplicas.ReplaceAllString(s, "$1, -1, 5000);") },
 		"tests/0172-share_consumer_acknowledge.c": withoutSpreadCases,
 		"tests/0179-share_consumer_destroy.c":     withoutSpreadCases,
-		"tests/0081-admin.c":                      func(s string) string { return aclCase.ReplaceAllString(s, `${1}if (test_getenv("ACLS", NULL)) $2`) },
+		"tests/0081-admin.c":                      withoutSomeAdminCases,
 	} {
 		path := filepath.Join(src, file)
 		b, err := os.ReadFile(path)

@@ -33,7 +33,7 @@ func startBrokerWithGap(t *testing.T) *simulatedBroker {
 	if err := client.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(time.Second) // for the marker
+	time.Sleep(time.Second) // simulated time, in which the marker follows the response to the abort
 	must(t, b.Addr(), "", "produce t b")
 	return b
 }
@@ -78,7 +78,7 @@ func TestGapThatIsDeletedDuringItsCheckIsNoFailure(t *testing.T) {
 				b.Inject(faults.Rule{API: "Fetch", After: 1, Delay: 2 * time.Second})
 				var reader sync.WaitGroup
 				reader.Go(func() { runRecordSteps(t, b, recordStep{line: line, out: "a\nb\n"}) })
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // simulated time: the deletion comes in the middle of the delayed fetch
 				must(t, b.Addr(), "", deletion)
 				reader.Wait()
 			})

@@ -481,9 +481,9 @@ func TestNewGroupIsRejectedOnlyIfItWouldRepeatRecords(t *testing.T) {
 		f.run("", "topic create orders -p 3")
 		f.run("", "topic create wider -p 7")
 		f.run("", "topic create used empty")
-		for _, topic := range []string{"used", "orders", "orders", "returns"} { // the same keys and values at different times
+		for _, topic := range []string{"used", "orders", "orders", "returns"} {
 			f.run(customers(20, "%s:v"), "produce -k : "+topic)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // simulated time, so that equal keys and values get different timestamps
 		}
 		for _, earlier := range []string{"copied", "wider", "used --append", "recent --from -2", "marked -H from=orders", "one --key customer1"} {
 			f.run("", "copy orders "+earlier)

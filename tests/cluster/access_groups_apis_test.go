@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/auth"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const delegationSecret = "a secret"
@@ -179,7 +180,7 @@ func TestGroupACLsDecideEveryAPIAsUserACLs(t *testing.T) {
 		g.shareFetch = rows[slices.IndexFunc(rows, func(row apiRow) bool { return row.key() == kmsg.ShareFetch })].accessRow
 		played := map[kmsg.Key]bool{}
 		for _, row := range rows {
-			for _, version := range row.versions {
+			for _, version := range testutil.Size(row.versions[len(row.versions)-1:], row.versions) {
 				g.play(row, version)
 			}
 			played[row.key()] = true

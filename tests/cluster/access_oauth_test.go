@@ -132,7 +132,7 @@ func TestOAuthListenersWithConflictingClaims(t *testing.T) {
 
 func TestOAuthLinkCopiesNoTopicThatAGroupsDenialWouldNotProtect(t *testing.T) {
 	issuer := startIssuer(t)
-	for claims, warns := range map[string]bool{"groups to ": true, "groups to groups": false, " to ": false} {
+	for claims, warns := range quickCases(map[string]bool{"groups to ": true, "groups to groups": false, " to ": false}, "groups to ") {
 		ofSource, claim, _ := strings.Cut(claims, " to ")
 		clustertest.RunCase(t, claims, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			from := c.Standalone(append(slices.Clone(withGroups), "sasl.oauthbearer.groups.claim.name="+ofSource, "create.topics=wages,orders")...)

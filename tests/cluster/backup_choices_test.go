@@ -66,6 +66,7 @@ func TestAnUndeleteSaysWhatItBringsBackAndPassesOver(t *testing.T) {
 }
 
 func TestARestoreOnNewBrokersKeepsTheReplicationFactor(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("orders", 3, 3, "min.insync.replicas=3")

@@ -122,6 +122,7 @@ func TestClientsThatAdvanceByRecordsReadAcrossAGap(t *testing.T) {
 }
 
 func TestAnIdleRestoredPartitionKeepsNoLargeBatchOut(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		topics := []string{"a", "b", "c", "d"} // so that two have the same leader

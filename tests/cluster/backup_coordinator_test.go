@@ -49,6 +49,7 @@ func TestACommandAndAnOrderlyStopWriteARestorePoint(t *testing.T) {
 }
 
 func TestARestoredClusterContinuesTheBackupWithoutTheSetting(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3, "segment.ms=100")

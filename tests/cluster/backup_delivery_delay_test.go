@@ -7,9 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-broker/gregor/backup"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestAnUndeletedRecordWaitsForTheRestOfItsDelay(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers until a delay has passed")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		const delay = 10 * time.Second
 		c.start()

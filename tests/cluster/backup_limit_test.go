@@ -9,10 +9,12 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The one bundle takes longer than the coordinator waits for a broker without progress.
 func TestBundlesAndObjectsShareTheUploadLimit(t *testing.T) {
+	testutil.OnlyInFull(t, "uploads behind a throttle")
 	const bytesPerSecond, records, recordBytes = 40_000, 8, 500_000
 	bucket := remote.NewMemory()
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{

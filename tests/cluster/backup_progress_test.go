@@ -71,6 +71,7 @@ func TestAFirstBackupShowsTheTimeLeft(t *testing.T) {
 
 // No partition has enough records for an object.
 func TestAFirstRestorePointShowsTheTimeLeft(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up 36 MB")
 	bucket := remote.NewMemory()
 	clustertest.Run(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{
 		"http.address=127.0.0.1:9644", "remote.log.manager.copy.max.bytes.per.second=500000",

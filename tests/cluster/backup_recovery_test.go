@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // writeSegments writes three records, whose timestamps make each begin a segment if segment.ms is short.
@@ -38,6 +39,7 @@ func (c *backupCluster) wantFirstOffsets(topic string, count int64) {
 }
 
 func TestOneCommandStartsTheBackupInAnEmptyBucket(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts three brokers and restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3, "segment.ms=100")
@@ -139,6 +141,7 @@ func (c *backupCluster) shareOneOfTwoJobs() {
 }
 
 func TestAShareGroupContinuesAcrossTheGapOfARestore(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)

@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const backupPassword = "made-up-password"
@@ -45,6 +46,7 @@ func (c *backupCluster) wantLeftOut(want backup.Secrets, texts ...string) {
 }
 
 func TestARestoredListenerWorksWithoutItsDynamicKey(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, first *backupCluster) {
 		const prefix = "listener.name.ssl.ssl."
 		authority, err := certify.New()

@@ -74,6 +74,7 @@ func TestTheLogsThatSurvivedKeepTheirRecords(t *testing.T) {
 }
 
 func TestAGroupThatHasReadATieredTopicHasNoLag(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3, "remote.storage.enable=true", "segment.ms=100", "local.retention.ms=100")
@@ -157,6 +158,7 @@ func TestTheDeletedTopicsOfAnOutdatedDiskStayDeleted(t *testing.T) {
 }
 
 func TestTopicsThatAreNewerThanTheRestorePointSurvive(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a cluster of three brokers")
 	withStampingCluster(t, func(t *testing.T, old *backupCluster) {
 		old.start()
 		old.CreateTopic("jobs", 3, 3) // the brokers build more logs of this topic than its successor has

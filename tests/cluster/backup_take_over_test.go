@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/backup"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/node"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // backUpRecords writes records to a topic of one partition, and waits for a restore point in which that ends at an offset.
@@ -42,6 +43,7 @@ func (c *backupCluster) wantOfTakeOver(query, pattern string) {
 }
 
 func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("same", 1, 3)
@@ -61,6 +63,7 @@ func TestATakeOverSaysWhatTheClusterLacks(t *testing.T) {
 }
 
 func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a second cluster for more than a minute")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
@@ -87,6 +90,7 @@ func TestAnEmptyClusterTakesOverWithAWarning(t *testing.T) {
 }
 
 func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers and restarts them")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("t", 1, 3)
@@ -113,6 +117,7 @@ func TestAnOutdatedCopyOfTheBucketIsNamed(t *testing.T) {
 }
 
 func TestADrillThatIsInUseWarnsThatItHasNoBackup(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.awaitPoint("a restore point", func(map[string]backup.Content) bool { return true })

@@ -297,6 +297,7 @@ func TestADestroyedClusterIsRestoredWithExactCounts(t *testing.T) {
 }
 
 func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		ctx := c.deadline()
@@ -326,6 +327,7 @@ func TestATieredTopicIsRestoredWithoutItsDownload(t *testing.T) {
 }
 
 func TestADeletedTopicComesBackWithoutItsOpenTransaction(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for three restore points of three brokers")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.fill(10)
@@ -372,6 +374,7 @@ func (c *backupCluster) objects() (names []string) {
 }
 
 func TestADrillWritesNothingUntilItTakesOver(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster and restarts it")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.fill(10)

@@ -39,6 +39,7 @@ func TestARunningProducerLosesNoRecordInAnUndeletedTopic(t *testing.T) {
 
 // Partition 1 cannot take its commit marker, because too few replicas are in sync.
 func TestAnUndeleteCompletesACommit(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers in the middle of a commit")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		create := kmsg.NewPtrCreateTopicsRequest()
@@ -67,6 +68,7 @@ func TestAnUndeleteCompletesACommit(t *testing.T) {
 }
 
 func TestAnUndeletedTopicBringsItsOffsets(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers with three groups and undeletes twice")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
@@ -105,6 +107,7 @@ func TestAnUndeletedTopicBringsItsOffsets(t *testing.T) {
 }
 
 func TestAShareGroupContinuesInAnUndeletedTopic(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers with a share group")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
@@ -118,6 +121,7 @@ func TestAShareGroupContinuesInAnUndeletedTopic(t *testing.T) {
 }
 
 func TestAnUndeletedTopicKeepsItsEarlierGaps(t *testing.T) {
+	testutil.OnlyInFull(t, "backs up three brokers and undeletes repeatedly")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		c.CreateTopic("jobs", 1, 3)
@@ -132,6 +136,7 @@ func TestAnUndeletedTopicKeepsItsEarlierGaps(t *testing.T) {
 }
 
 func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for restore points of three brokers")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.Settings = append(c.Settings, "remote.backup.interval.ms=86400000")
 		c.start()
@@ -153,6 +158,7 @@ func TestARestorePointFollowsTheUndeleteAndTheDeletionOfTieredRecords(t *testing
 }
 
 func TestRestoresKeepInvalidRecordsAndTheValidation(t *testing.T) {
+	testutil.OnlyInFull(t, "restores a second cluster")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		c.start()
 		valid := string(decode.Join(int32(c.register("Job")), []byte("x")))
@@ -173,6 +179,7 @@ func TestRestoresKeepInvalidRecordsAndTheValidation(t *testing.T) {
 }
 
 func TestAnUndeleteNeedsNoBucketForReplication(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts three brokers between a backup and an undelete")
 	withBackups(t, func(t *testing.T, c *backupCluster) {
 		url, withdraw := remote.Publish("undelete-replication", remote.NewMemory())
 		defer withdraw()

@@ -257,6 +257,7 @@ func drainBehindThrottle(t *testing.T, partitions int32, backlog, throttle, load
 }
 
 func TestCopyingKeepsToTheThrottle(t *testing.T) {
+	testutil.OnlyInFull(t, "drains a broker behind a throttle")
 	drainBehindThrottle(t, 3, 3_000_000, 1_000_000, 200_000)
 }
 

@@ -32,7 +32,7 @@ func TestAcksOneSurvivesOneFailure(t *testing.T) {
 	const anyPause = time.Minute
 	freeze := func(c *clustertest.Cluster, _, next, _ int32) { c.Unplug(next) }
 	breakPath := func(c *clustertest.Cluster, leader, next, _ int32) { cutBetween(c, leader, next) }
-	for name, test := range map[string]struct {
+	for name, test := range quickCases(map[string]struct {
 		fail             func(c *clustertest.Cluster, leader, next, third int32)
 		nextIsController bool
 		// longestPause is 0 if nothing is acknowledged, and anyPause if the writer may be sent away.
@@ -46,7 +46,7 @@ func TestAcksOneSurvivesOneFailure(t *testing.T) {
 		"the path to the next leader is broken": {fail: breakPath, longestPause: 1100 * time.Millisecond},
 		"the controller freezes":                {fail: freeze, nextIsController: true, longestPause: 4 * time.Second},
 		"the path to the controller is broken":  {fail: breakPath, nextIsController: true, longestPause: anyPause},
-	} {
+	}, "the leader is cut off from the other brokers", "a follower freezes") {
 		clustertest.RunCase(t, name, clustertest.Options{Nodes: 3, Voters: 3}, func(t *testing.T, c *clustertest.Cluster) {
 			third := c.Image().ControllerID()
 			leader, next := third%3+1, (third+1)%3+1

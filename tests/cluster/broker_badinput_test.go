@@ -476,7 +476,7 @@ func TestHostileFetches(t *testing.T) {
 	session := ask[*kmsg.FetchResponse](c, req).SessionID
 	req = fetchOf(topic, 0, 0)
 	req.SessionID, req.SessionEpoch = session, 1
-	for i := range 20_000 {
+	for i := range testutil.Size(200, 20_000) {
 		f := kmsg.NewFetchRequestForgottenTopic()
 		f.Topic, f.Partitions = "nowhere"+strconv.Itoa(i), []int32{0, -1, math.MaxInt32}
 		req.ForgottenTopics = append(req.ForgottenTopics, f)
@@ -552,6 +552,7 @@ func TestHostileEpochs(t *testing.T) {
 
 // TestHostileTopics: partitions, replicas and assignments beyond all measure.
 func TestHostileTopics(t *testing.T) {
+	testutil.OnlyInFull(t, "sends requests with tens of thousands of topics and partitions")
 	g := attack(t, little)
 	c := g.dial()
 	name := "huge" + g.run
@@ -760,6 +761,7 @@ func (g *target) coordinates(kind int8, key string, serves func() bool) {
 
 // TestHostileGroupMembers: timeouts, names and metadata that no member has.
 func TestHostileGroupMembers(t *testing.T) {
+	testutil.OnlyInFull(t, "joins a group with 20,000 protocols")
 	g := attack(t, 2*little)
 	group := "grp" + g.run
 	g.coordinated(group)
@@ -870,7 +872,7 @@ func TestHostileGroupChurn(t *testing.T) {
 	req := join(group, "")
 	req.InstanceID = kmsg.StringPtr("instance")
 	var last string
-	for i := range 1000 {
+	for i := range testutil.Size(50, 1000) {
 		resp := ask[*kmsg.JoinGroupResponse](c, req)
 		if resp.ErrorCode != 0 {
 			t.Fatalf("join %d: %v", i, kerr.ErrorForCode(resp.ErrorCode))
@@ -907,30 +909,30 @@ func TestHostileGroupSize(t *testing.T) {
 	member := c.joined(join(group, ""))
 	expect(t, "the first", member.ErrorCode, nil)
 	c.sync(group, member, nil)
-	for range 1000 {
+	for range testutil.Size(10, 1000) {
 		if code := ask[*kmsg.JoinGroupResponse](c, join(group, "")).ErrorCode; code != kerr.GroupMaxSizeReached.Code {
 			t.Fatalf("one too many: %v", kerr.ErrorForCode(code))
 		}
 	}
 	// As in Kafka, an empty group gives an id to whoever asks; it is forgotten after the session timeout, or these
 	// would stay on the heap.
-	for range 10_000 {
+	for range testutil.Size(100, 10_000) {
 		req := join(group+"-empty", "")
 		req.SessionTimeoutMillis = 100
 		if code := ask[*kmsg.JoinGroupResponse](c, req).ErrorCode; code != kerr.MemberIDRequired.Code {
 			t.Fatalf("asking for an id: %v", kerr.ErrorForCode(code))
 		}
 	}
-	codes := map[int16]int{}
-	for i := range 1000 {
+	codes, consumers := map[int16]int{}, testutil.Size(2*size, 1000)
+	for i := range consumers {
 		h := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		h.Version, h.Group, h.MemberID = 1, group+"-consumers", fmt.Sprintf("%022d", i)
 		h.RebalanceTimeoutMillis = 5000
 		h.Topics, h.SubscribedTopicNames = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, []string{"nowhere"}
 		codes[ask[*kmsg.ConsumerGroupHeartbeatResponse](c, h).ErrorCode]++
 	}
-	if codes[0] != size || codes[kerr.GroupMaxSizeReached.Code] != 1000-size {
-		t.Errorf("of 1000 consumers that want to join a group of %d at most: %v", size, codes)
+	if codes[0] != size || codes[kerr.GroupMaxSizeReached.Code] != consumers-size {
+		t.Errorf("of %d consumers that want to join a group of %d at most: %v", consumers, size, codes)
 	}
 	c.leave(group, member.MemberID)
 }
@@ -1038,7 +1040,7 @@ func TestHostileProducerIDs(t *testing.T) {
 	g := attack(t, little)
 	c := g.dial()
 	seen := map[int64]bool{}
-	for range 20_000 {
+	for range testutil.Size(2000, 20_000) {
 		resp := ask[*kmsg.InitProducerIDResponse](c, initProducer("", 0))
 		if *against != "" && resp.ErrorCode == kerr.CoordinatorLoadInProgress.Code {
 			time.Sleep(100 * time.Millisecond)
@@ -1138,7 +1140,7 @@ func TestHostileTransactions(t *testing.T) {
 func TestHostileConnections(t *testing.T) {
 	g := attack(t, little)
 	var open []net.Conn
-	for i := range 500 {
+	for i := range testutil.Size(30, 500) {
 		c, err := net.Dial("tcp", g.addr)
 		if err != nil {
 			t.Fatal(err)
@@ -1161,7 +1163,7 @@ func TestHostileConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 1000 {
+	for range testutil.Size(30, 1000) {
 		c, err := net.Dial("tcp", g.addr)
 		if err != nil {
 			t.Fatal(err)
@@ -1172,6 +1174,7 @@ func TestHostileConnections(t *testing.T) {
 
 // TestHostileCompression sends batches of a few KB that decompress to hundreds of MB, where they have to be decompressed.
 func TestHostileCompression(t *testing.T) {
+	testutil.OnlyInFull(t, "compresses 700 MB")
 	if testutil.Race {
 		t.Skip("takes minutes under the race detector, which is not what it is about")
 	}

@@ -45,12 +45,12 @@ func TestDeleteRecordsSucceedsIfTheLogStartFindsNoSpace(t *testing.T) {
 }
 
 func TestDeletedRecordsDoNotReturnAfterAKill(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for name, tc := range quickCases(map[string]struct {
 		nodes int32
 	}{
 		"a single broker":               {nodes: 1},
 		"all brokers, and a new leader": {nodes: 3},
-	} {
+	}, "a single broker") {
 		options := clustertest.Options{Nodes: tc.nodes, Settings: []string{"unclean.leader.election.enable=true"}}
 		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {
 			admin := topicWithFiveRecords(c, int16(tc.nodes))

@@ -152,14 +152,14 @@ func (r *receiver) wantAfter(delay time.Duration, records ...written) {
 func TestDelayedRecordsArriveWhenDue(t *testing.T) {
 	old := kversion.Stable()
 	old.SetMaxKeyVersion(kmsg.Fetch.Int16(), 4)
-	for name, opts := range map[string][]kgo.Opt{
+	for name, opts := range quickCases(map[string][]kgo.Opt{
 		"a fetch session": nil,
 		"no session":      {kgo.DisableFetchSessions()},
 		"Fetch v4":        {kgo.MaxVersions(old)},
 		"read_committed":  {kgo.FetchIsolationLevel(kgo.ReadCommitted())},
 		"a group":         {kgo.ConsumerGroup("g"), kgo.DisableAutoCommit()},
 		"a share group":   {kgo.ShareGroup("g")},
-	} {
+	}, "a fetch session", "read_committed") {
 		runDelayed(t, name, oneBroker(), func(t *testing.T, c delayedCluster) {
 			c.CreateTopic("t", 3, 1, withDelay)
 			r := c.receive(opts...)
@@ -310,6 +310,7 @@ func TestDelayedTransactions(t *testing.T) {
 }
 
 func TestFollowerServesOnlyDueRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "runs two brokers through several delays")
 	options := clustertest.Options{Settings: []string{"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"}}
 	clustertest.Run(t, options, func(t *testing.T, cluster *clustertest.Cluster) {
 		cluster.NodeSettings = map[int32][]string{1: {"broker.rack=a"}, 2: {"broker.rack=b"}}
@@ -332,11 +333,11 @@ func TestFollowerServesOnlyDueRecords(t *testing.T) {
 }
 
 func TestDelayOutlivesItsLeader(t *testing.T) {
-	for name, row := range map[string]struct{ oldClock, newClock, late time.Duration }{
+	for name, row := range quickCases(map[string]struct{ oldClock, newClock, late time.Duration }{
 		"equal clocks":                  {},
 		"a slower clock":                {newClock: -3 * time.Second, late: 3 * time.Second},
 		"after a clock that is far off": {oldClock: 24 * time.Hour, late: testDelay},
-	} {
+	}, "a slower clock") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 			cluster.Adjust = func(id int32, o *node.Options) {
 				ahead := map[int32]time.Duration{2: row.oldClock, 3: row.newClock}[id]

@@ -147,14 +147,14 @@ func TestPurgeAfterEachRecordMakesNoSegmentForEach(t *testing.T) {
 }
 
 func TestTopicThatWasDeletedDuringARestartLeavesTheDisk(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for name, tc := range quickCases(map[string]struct {
 		leave        func(*clustertest.Cluster, int32)
 		createdAgain bool
 	}{
 		"stopped":       {leave: (*clustertest.Cluster).Stop},
 		"killed":        {leave: (*clustertest.Cluster).Kill},
 		"created again": {leave: (*clustertest.Cluster).Stop, createdAgain: true},
-	} {
+	}, "killed") {
 		// Without a journal, the disks are clean as soon as the files are removed.
 		options := clustertest.Options{Nodes: 3, Settings: []string{"log.segment.delete.delay.ms=1000", "log.write.caching=true"}}
 		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {

@@ -7,11 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestLargeGroupForms where little memory is for requests: members wait for the last of them,
 // each with a subscription of 38 KB.
 func TestLargeGroupForms(t *testing.T) {
+	testutil.OnlyInFull(t, "connects 100 members on the real clock")
 	const members = 100
 	b := brokertest.Start(t, brokertest.With("queued.max.request.bytes", "4194304"), brokertest.With("socket.request.max.bytes", "1048576"))
 	g := &target{t: t, addr: b.Addr()}

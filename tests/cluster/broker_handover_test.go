@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // ledBy1 is a cluster of three brokers with one partition, which broker 1 leads at first.
@@ -103,7 +104,7 @@ func (c *ledBy1) awaitLeader2() {
 
 // Without a handover, a lagging successor loses records with acks=1, and another lagging follower causes a retry with acks=all.
 func TestPlannedLeaderChangesHarmNoRecord(t *testing.T) {
-	for name, change := range map[string]func(*ledBy1){
+	for name, change := range quickCases(map[string]func(*ledBy1){
 		"shutdown":     func(c *ledBy1) { c.Stop(1) },
 		"reassignment": func(c *ledBy1) { c.assign(2, 3) },
 		"election": func(c *ledBy1) {
@@ -114,7 +115,7 @@ func TestPlannedLeaderChangesHarmNoRecord(t *testing.T) {
 		"maintenance": func(c *ledBy1) {
 			c.check(c.admin.AlterBrokerConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "broker.mode", Value: new("maintenance")}}, 1))
 		},
-	} {
+	}, "shutdown", "election") {
 		for lagging, acks := range map[int32]kgo.Acks{2: kgo.LeaderAck(), 3: kgo.AllISRAcks()} {
 			t.Run(fmt.Sprint(name, " while broker ", lagging, " lags"), func(t *testing.T) {
 				withLedBy1(t, func(t *testing.T, c *ledBy1) {
@@ -130,6 +131,7 @@ func TestPlannedLeaderChangesHarmNoRecord(t *testing.T) {
 }
 
 func TestElectionContinuesAfterItsTimeout(t *testing.T) {
+	testutil.OnlyInFull(t, "runs three brokers beyond an election's timeout")
 	withLedBy1(t, func(t *testing.T, c *ledBy1) {
 		c.assign(2, 1, 3)
 		c.writeDuring(kgo.LeaderAck(), func() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // These tests send the requests of kafka-go's Writer. compat-tests/cluster runs the library itself.
@@ -42,6 +43,7 @@ func (c *ledBy1) wantRejected(want *kerr.Error, w *wire, req *kmsg.ProduceReques
 }
 
 func TestFormerLeaderForwardsForKafkaGoUntilItsSecondRefresh(t *testing.T) {
+	testutil.OnlyInFull(t, "runs three brokers for half a minute")
 	withLedBy1(t, func(t *testing.T, c *ledBy1) {
 		c.check(nil, c.elect2())
 		time.Sleep(29 * time.Second) // simulated time; kafka.NewWriter refreshes within 15 seconds
@@ -115,7 +117,7 @@ func TestForwardedBatchOfKafkaGoObeysQuotasAndACLs(t *testing.T) {
 
 // The producer sends to the stopping broker once a second, until it refreshes its metadata.
 func TestStoppingBrokerStaysAndForwardsForKafkaGo(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for name, tc := range quickCases(map[string]struct {
 		version      int16
 		refreshAfter time.Duration
 		most         time.Duration
@@ -125,7 +127,7 @@ func TestStoppingBrokerStaysAndForwardsForKafkaGo(t *testing.T) {
 		"refreshes at once":  {version: 8, most: 3 * time.Second},
 		"refreshes later":    {version: 8, refreshAfter: 3 * time.Second, most: 6 * time.Second, forwarded: 3},
 		"refreshes too late": {version: 8, refreshAfter: time.Minute, most: 8 * time.Second, forwarded: 6},
-	} {
+	}, "refreshes later") {
 		t.Run(name, func(t *testing.T) {
 			withLedBy1(t, func(t *testing.T, c *ledBy1) {
 				w := dialAsKafkaGo(t, c.Cluster, 1)

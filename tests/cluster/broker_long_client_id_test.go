@@ -8,11 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A member id begins with the client id, and invalid UTF-8 grows when it is decoded. If either outgrew a string, kmsg would encode the
 // group's record as nil, which is a tombstone.
 func TestMemberWithTheLongestClientIDOutlivesARestart(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts a broker on the real clock")
 	b := brokertest.Start(t)
 	g := &target{t: t, addr: b.Addr()}
 	g.witness = g.dial()

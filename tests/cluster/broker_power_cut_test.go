@@ -22,10 +22,10 @@ func TestTransactionsSurviveAPowerCut(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts two clusters several times") // too slow under the race detector
 	}
-	for name, settings := range map[string][]string{
+	for name, settings := range quickCases(map[string][]string{
 		"default settings": nil,
 		"flush.messages":   {"log.write.caching=true", "log.flush.interval.messages=1"},
-	} {
+	}, "default settings") {
 		t.Run(name, func(t *testing.T) {
 			withBank(t, settings, func(t *testing.T, b *bank) {
 				for seed := range testutil.Size[uint64](1, 3) {
@@ -37,6 +37,7 @@ func TestTransactionsSurviveAPowerCut(t *testing.T) {
 		})
 	}
 	t.Run("write.caching", func(t *testing.T) {
+		testutil.OnlyInFull(t, "cuts the power until a transaction is torn")
 		withBank(t, []string{"log.write.caching=true"}, func(t *testing.T, b *bank) {
 			for seed := range uint64(30) {
 				if b.cutPowerUnderLoad(seed).torn > 0 {
@@ -52,7 +53,7 @@ func TestTransactionsSurviveAPowerCut(t *testing.T) {
 func TestPurgeSurvivesAPowerCut(t *testing.T) {
 	clustertest.Run(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopic("wages", 1, 3)
-		for cut := range int64(5) {
+		for cut := range testutil.Size[int64](1, 5) {
 			c.AwaitISR("wages", 3)
 			c.Produce("wages", "purged", "kept")
 			start := 2*cut + 1

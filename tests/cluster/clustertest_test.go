@@ -14,11 +14,11 @@ import (
 )
 
 func TestALostLeaderIsReplacedAndComesBack(t *testing.T) {
-	for name, lose := range map[string]func(c *clustertest.Cluster, id int32) (bringBack func()){
+	for name, lose := range quickCases(map[string]func(c *clustertest.Cluster, id int32) (bringBack func()){
 		"stop":   func(c *clustertest.Cluster, id int32) func() { c.Stop(id); return func() { c.Start(id) } },
 		"kill":   func(c *clustertest.Cluster, id int32) func() { c.Kill(id); return func() { c.Start(id) } },
 		"unplug": (*clustertest.Cluster).Unplug,
-	} {
+	}, "stop", "kill") {
 		options := clustertest.Options{Nodes: 3, Settings: []string{"min.insync.replicas=2"}, Bucket: remote.NewMemory()}
 		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {
 			client := c.Client(kgo.DefaultProduceTopic("t"))

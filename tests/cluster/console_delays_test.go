@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/commandtest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // asks fails unless a form gets a question with some texts.
@@ -98,6 +99,7 @@ func TestWaitingRecordsAreShownWithTheirDueTime(t *testing.T) {
 }
 
 func TestWaitingRecordsNeedThePermissionToRead(t *testing.T) {
+	testutil.OnlyInFull(t, "opens five pages on each broker")
 	withReminders(t, func(t *testing.T, c consoleCluster, _ string) {
 		_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), kadm.NewACLs().Topics("reminders").ResourcePatternType(kadm.ACLPatternLiteral).
 			Allow("User:ANONYMOUS").AllowHosts().Operations(kadm.OpWrite, kadm.OpAlterConfigs))
@@ -116,6 +118,7 @@ func TestWaitingRecordsNeedThePermissionToRead(t *testing.T) {
 }
 
 func TestEachActionNamesTheWaitingRecordsFirst(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a cluster for more than half a minute")
 	withReminders(t, func(t *testing.T, c consoleCluster, _ string) {
 		const three = "3 waiting records would be "
 		for _, action := range []string{"/empty", "/delete"} {

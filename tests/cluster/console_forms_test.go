@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
@@ -168,6 +169,9 @@ func TestLoginLinksAndSessionsExpire(t *testing.T) {
 		time.Sleep(9 * time.Minute)
 		b.post("/ui/login", link, "Log out")
 
+		if !testutil.Full() {
+			return // a session lasts twelve hours, which take a second to simulate
+		}
 		// Without their age, the browser keeps the cookies, so that the broker has to end the session.
 		console := &url.URL{Scheme: "http", Host: b.node.HTTPAddr(), Path: "/ui/"}
 		b.client.Jar.SetCookies(console, b.client.Jar.Cookies(console))

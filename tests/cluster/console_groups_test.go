@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var oneNode = clustertest.Options{Nodes: 1}
@@ -30,6 +31,7 @@ func (c consoleCluster) linkOn(path, text string) string {
 }
 
 func TestPoisonRecordOfAGroupWithoutMembers(t *testing.T) {
+	testutil.OnlyInFull(t, "lets a member crash four times")
 	withConsole(t, oneNode, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.write(c.Client(), "orders", 0, 5)

@@ -32,11 +32,11 @@ func sendAs(t *testing.T, c *clustertest.Cluster, user, method, address, body st
 
 func TestChangesOfAccessNeedALogin(t *testing.T) {
 	t.Parallel()
-	for name, line := range map[string]string{
+	for name, line := range quickCases(map[string]string{
 		"all listeners": "testing.enable=false", "a broker for tests": "testing.enable=true",
 		"one of the listeners":  "listeners=CLIENTS://127.0.0.1:0,MORE://127.0.0.1:0,LOCAL://127.0.0.1:0",
 		"the brokers' listener": "listeners=CLIENTS://127.0.0.1:0,LOCAL://127.0.0.1:0",
-	} {
+	}, "all listeners", "one of the listeners") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			n := clustertest.StartWithLogin(t, c, line)
 			access := n.ConsoleURL() + "access/"

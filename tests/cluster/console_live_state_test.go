@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // followLive opens the stream of Live. until returns the lines up to the next one that has a text.
@@ -49,6 +50,7 @@ func TestLiveNamesAHangingBrokerUntilItResponds(t *testing.T) {
 }
 
 func TestLiveThatBeganInAnOutageShowsOnlyNewRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "follows a topic through an outage of a broker")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopicOn("lonely", [][]int32{{3}})
 		c.Produce("lonely", "old-value")

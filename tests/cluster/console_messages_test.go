@@ -99,10 +99,10 @@ func TestNewGroupBehindAnOpenTransaction(t *testing.T) {
 }
 
 func TestCureOfOneReplicaNamesOnlyALineThatExists(t *testing.T) {
-	for setting, cure := range map[string]string{
+	for setting, cure := range quickCases(map[string]string{
 		"num.partitions=1":             "→ For each of these topics, run",
 		"default.replication.factor=1": "→ Remove default.replication.factor=1",
-	} {
+	}, "default.replication.factor=1") {
 		t.Run(setting, func(t *testing.T) {
 			withConsole(t, clustertest.Options{Nodes: 3, Settings: []string{setting}}, func(_ *testing.T, c consoleCluster) {
 				c.CreateTopic("single", 1, 1)

@@ -66,6 +66,7 @@ func TestValidationKnowsOnlyTheTimeSinceItWasSwitchedOn(t *testing.T) {
 func ignoringValue[T any](_ T, err error) error { return err }
 
 func TestApplicationsOfATopicAfterItsLeadersRestart(t *testing.T) {
+	testutil.OnlyInFull(t, "runs three brokers through a restart")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(_ *testing.T, c consoleCluster) {
 		const page = "/ui/topics/orders/clients"
 		c.CreateTopicOn("orders", [][]int32{{2, 1, 3}})
@@ -89,6 +90,7 @@ func TestApplicationsOfATopicAfterItsLeadersRestart(t *testing.T) {
 }
 
 func TestRemovedBrokerTakesItsCountsAlong(t *testing.T) {
+	testutil.OnlyInFull(t, "runs three brokers for more than a minute")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopicOn("orders", [][]int32{{1}})
 		pass(time.Minute)
@@ -128,6 +130,7 @@ func TestFindingThatARestartHasErasedIsNoAllClear(t *testing.T) {
 }
 
 func TestLiveSaysWhichErrorsOfAnotherBrokerItHasMissed(t *testing.T) {
+	testutil.OnlyInFull(t, "follows three brokers through a kill and a restart")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		c.CreateTopicOn("orders", [][]int32{{3}})
 		until := c.followLive()
@@ -144,6 +147,7 @@ func TestLiveSaysWhichErrorsOfAnotherBrokerItHasMissed(t *testing.T) {
 }
 
 func TestThroughputIsALowerBoundAfterAKill(t *testing.T) {
+	testutil.OnlyInFull(t, "writes to three brokers for 35 seconds")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(_ *testing.T, c consoleCluster) {
 		c.CreateTopicOn("orders", [][]int32{{1, 2}, {3, 1}})
 		shop := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const asked = "Nothing was changed yet"
@@ -175,6 +176,7 @@ func TestSchemaFieldsReplaceNoTypedValue(t *testing.T) {
 
 // Each broker must read its own change, or it would find nothing changed.
 func TestReceiptsOnEveryBroker(t *testing.T) {
+	testutil.OnlyInFull(t, "submits a dozen forms on each of three brokers")
 	withConsole(t, clustertest.Options{Nodes: 3}, func(t *testing.T, c consoleCluster) {
 		for id, n := range c.Nodes() {
 			name := fmt.Sprint("t", id)

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/remote"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // searcher goes through the pages of a list of records, whose values begin with "value-" and a number.
@@ -72,14 +73,14 @@ func writeNumbered(t *testing.T, n *clustertest.Node, partitions, count int) {
 var threeConsoles = clustertest.Options{Nodes: 3, Voters: 3, Settings: []string{"http.address=127.0.0.1:0", "min.insync.replicas=1", "testing.enable=true"}}
 
 func TestSearchOutlivesItsLeader(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for name, tc := range quickCases(map[string]struct {
 		assignment  [][]int32
 		pagesBefore int
 	}{
 		"the only replica is lost before the search": {[][]int32{{2}, {3}}, 0},
 		"the only replica is lost during the search": {[][]int32{{2}, {3}}, 1},
 		"a follower takes over during the search":    {[][]int32{{2, 1}, {3, 2}}, 1},
-	} {
+	}, "a follower takes over during the search") {
 		clustertest.RunCase(t, name, threeConsoles, func(t *testing.T, c *clustertest.Cluster) {
 			c.CreateTopicOn("t", tc.assignment)
 			writeNumbered(t, c.Node(1), 2, 140)
@@ -175,6 +176,7 @@ func TestConsoleMarksAbortedRecords(t *testing.T) {
 
 // The broker that returns the errors is down when the list is opened, and restarts once more.
 func TestLiveListFollowsABrokerThroughRestarts(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts a broker twice")
 	clustertest.Run(t, threeConsoles, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn("t", [][]int32{{3}})
 		c.Stop(3)

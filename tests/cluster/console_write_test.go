@@ -11,11 +11,11 @@ import (
 const tagSchema = `{"type":"record","name":"Tag","fields":[{"name":"label","type":"string"}]}`
 
 func TestConsoleUsesTheSubjectsOfValidation(t *testing.T) {
-	for name, settings := range map[string][]string{
+	for name, settings := range quickCases(map[string][]string{
 		"a subject":       {"value.schema.validation=record", "value.schema.subjects=none, :.staging:cust"},
 		"a prefix":        {"value.schema.validation=record", "value.schema.subjects=:.staging:cu*"},
 		"while it is off": {"value.schema.subjects=:.staging:cust"},
-	} {
+	}, "a subject") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			u := startSchemaUser(t, c)
 			u.grant(topicRight(metadata.ACLAll, "named"))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A topic that is deleted takes the offsets with it that groups committed for it: one
@@ -72,7 +73,7 @@ func TestLargestCommit(t *testing.T) {
 		}
 		// One partition takes some 80 bytes.
 		largest := int32(0)
-		for p := int32(1); p <= 1000; p += 5 {
+		for p := int32(1); p <= 1000; p += testutil.Size[int32](100, 5) {
 			err := commit(p)
 			if err == nil {
 				largest = p

@@ -89,7 +89,7 @@ func TestLimitsAreDynamic(t *testing.T) {
 // Between two brokers, release 0.7.0 needed three connections with one replica fetcher.
 func TestReplicationWorksUnderATightLimitPerAddress(t *testing.T) {
 	limits := []string{"max.connections.per.ip.overrides=" + clustertest.ClientIP + ":100," + clustertest.IP(1) + ":100", "max.connections.per.ip=3"}
-	for name, settings := range map[string][]string{"from the start": limits, "set later": nil} {
+	for name, settings := range quickCases(map[string][]string{"from the start": limits, "set later": nil}, "set later") {
 		options := clustertest.Options{Nodes: 4, Voters: 1, SeparateRoles: true, Settings: settings}
 		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {
 			c.AwaitBrokers(3)

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // stallingCluster has three brokers whose disks can hang, and the topic t.
@@ -113,10 +114,13 @@ func (c *stallingCluster) alter(cl *kgo.Client, broker, key, value string) error
 
 func TestHungDiskFreesWriters(t *testing.T) {
 	t.Parallel()
-	clustertest.RunCase(t, "leader", clustertest.Options{Voters: 3, RealClock: true, Settings: noTimeouts}, func(t *testing.T, cluster *clustertest.Cluster) {
-		c := startStallingCluster(t, cluster, "2", [][]int32{{1, 2, 3}})
-		setConfigs(t, c.Cluster, metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"}, map[string]string{"log.dir.stall.timeout.ms": "500"})
-		c.writeWhileFirstDiskHangs()
+	t.Run("leader", func(t *testing.T) {
+		testutil.OnlyInFull(t, "waits for a hung disk on the real clock")
+		clustertest.Run(t, clustertest.Options{Voters: 3, RealClock: true, Settings: noTimeouts}, func(t *testing.T, cluster *clustertest.Cluster) {
+			c := startStallingCluster(t, cluster, "2", [][]int32{{1, 2, 3}})
+			setConfigs(t, c.Cluster, metadata.ConfigResource{Type: metadata.ConfigBroker, Name: "1"}, map[string]string{"log.dir.stall.timeout.ms": "500"})
+			c.writeWhileFirstDiskHangs()
+		})
 	})
 	clustertest.RunCase(t, "follower", clustertest.Options{Voters: 3}, func(t *testing.T, cluster *clustertest.Cluster) {
 		if took := startStallingCluster(t, cluster, "2", [][]int32{{2, 1, 3}}).writeWhileFirstDiskHangs(); took > 6*time.Second {
@@ -168,6 +172,7 @@ func TestFullDiskStopsNoProducer(t *testing.T) {
 }
 
 func TestAllDisksStall(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for hung disks on the real clock")
 	clustertest.Run(t, clustertest.Options{Voters: 3, RealClock: true, Settings: noTimeouts}, func(t *testing.T, cluster *clustertest.Cluster) {
 		c := startStallingCluster(t, cluster, "1", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
 		release := c.hang(1, 2, 3)
@@ -197,6 +202,7 @@ func TestAllDisksStall(t *testing.T) {
 
 // The followers' disks hang while the mode changes, so that each handover begins with acknowledged records that only the leader has.
 func TestMaintenanceAndResumeLoseNoRecord(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for hung disks on the real clock")
 	clustertest.Run(t, clustertest.Options{Voters: 3, RealClock: true, Settings: noTimeouts}, func(t *testing.T, cluster *clustertest.Cluster) {
 		// With write caching, acks=1 does not wait for the follower, so only the handover protects the records.
 		c := startStallingCluster(t, cluster, "2", [][]int32{{1, 2, 3}}, "leader.imbalance.check.interval.seconds=1", "log.write.caching=true")

@@ -12,12 +12,14 @@ import (
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/transcript"
 )
 
 // Broker 1 has two log directories. A write hangs in one of them and holds its log's locks, from before the stall is
 // noticed. Whatever serves both directories must continue with the other. Add new services of that kind here.
 func TestNothingWaitsForAHungLogDirectory(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for seconds on the real clock")
 	clustertest.Run(t, clustertest.Options{Voters: 3, RealClock: true, Settings: []string{
 		"log.dir.stall.timeout.ms=0", "replica.lag.time.max.ms=600000", "failure.detector.timeout.ms=0",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=50", "transaction.partition.verification.enable=false",
@@ -94,6 +96,7 @@ func TestNothingWaitsForAHungLogDirectory(t *testing.T) {
 
 // The write that hangs is the shard's own, so the replica cannot resign.
 func TestShardOnAHungDiskHoldsUpNoListing(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for a hung disk on the real clock")
 	options := clustertest.Options{Nodes: 3, Voters: 3, RealClock: true, Settings: []string{"log.dir.stall.timeout.ms=0", "failure.detector.timeout.ms=0"}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
 		c.CreateTopicOn(metadata.TransactionsTopic, [][]int32{{1, 2, 3}})

@@ -36,6 +36,7 @@ func TestGroupKeepsRebalancing(t *testing.T) {
 }
 
 func TestMemberKeepsCrashing(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for four session timeouts")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		for i := range 4 {
@@ -169,6 +170,7 @@ func TestGroupCommitsWrongOffsets(t *testing.T) {
 }
 
 func TestRetentionOvertakesAGroup(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates more than four minutes")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "retention.ms=200000")
 		c.produce(c.Client(), "orders", 5)
@@ -181,6 +183,7 @@ func TestRetentionOvertakesAGroup(t *testing.T) {
 }
 
 func TestOpenTransactionAndFencedProducer(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for a transaction's timeout of three minutes")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		begin := func() *kgo.Client {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/clients"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // rows has a line for each row and error of a query.
@@ -85,6 +86,7 @@ func TestApplicationsOfAllBrokers(t *testing.T) {
 }
 
 func TestUnusedTopics(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates several minutes and a restart")
 	withDoctor(t, doctorNodes(1, "share.coordinator.state.topic.num.partitions=1", "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		for _, topic := range []string{"committed", "legacy", "shared", "watched", "written"} {
 			c.CreateTopic(topic, 1, 1)
@@ -133,6 +135,7 @@ func TestHiddenNamesAndOwnDenials(t *testing.T) {
 }
 
 func TestApplicationsBehindConnectionsAndLoad(t *testing.T) {
+	testutil.OnlyInFull(t, "opens many connections")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		for range 60 {
 			conn := c.Dial(c.Node(1).Addr(""))
@@ -154,6 +157,7 @@ func TestApplicationsBehindConnectionsAndLoad(t *testing.T) {
 }
 
 func TestPartitionsThatNoMemberReads(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates more than seven minutes")
 	withDoctor(t, doctorNodes(1, "testing.enable=true"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.Produce("orders", "a")

@@ -27,11 +27,11 @@ func (c doctorCluster) findsNo(check string) {
 }
 
 func TestApplicationKeepsCrashing(t *testing.T) {
-	for name, opts := range map[string][]kgo.Opt{
+	for name, opts := range quickCases(map[string][]kgo.Opt{
 		"classic":  nil,
 		"consumer": {kgo.ServerSideBalancer()},
 		"static":   {kgo.ServerSideBalancer(), kgo.InstanceID("one")},
-	} {
+	}, "classic") {
 		t.Run(name, func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
@@ -50,7 +50,7 @@ func TestApplicationKeepsCrashing(t *testing.T) {
 }
 
 func TestPoisonRecord(t *testing.T) {
-	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+	for name, opts := range quickCases(map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}}, "consumer") {
 		t.Run(name, func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)

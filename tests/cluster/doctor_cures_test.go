@@ -112,6 +112,7 @@ func TestFindingsNameTheRejectedValues(t *testing.T) {
 }
 
 func TestProducerThatFlushesEachRecord(t *testing.T) {
+	testutil.OnlyInFull(t, "sends 2,500 produce requests")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		producer := c.Client(kgo.ClientID("shop"), kgo.ProducerLinger(0))
@@ -206,7 +207,7 @@ func TestGroupWaitsForAnOpenTransaction(t *testing.T) {
 }
 
 func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
-	for name, between := range map[string]struct {
+	for name, between := range quickCases(map[string]struct {
 		// ends has the transactions between the group's offset and the open one. All have one producer.
 		ends   []kgo.TransactionEndTry
 		plain  bool
@@ -215,7 +216,7 @@ func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
 		"only aborted records":       {ends: []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryAbort}, blocks: 1},
 		"a committed transaction":    {ends: []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort}, blocks: 2},
 		"a non-transactional record": {ends: []kgo.TransactionEndTry{kgo.TryAbort}, plain: true, blocks: 2},
-	} {
+	}, "a committed transaction") {
 		t.Run(name, func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)
@@ -241,7 +242,7 @@ func TestAbortedRecordsBeforeAnOpenTransaction(t *testing.T) {
 }
 
 func TestOpenTransactionExplainsNoGroupThatIsStuckElsewhere(t *testing.T) {
-	for name, committed := range map[string]int{"before": 1, "after": 3} {
+	for name, committed := range quickCases(map[string]int{"before": 1, "after": 3}, "before") {
 		t.Run(name, func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1)

@@ -33,7 +33,7 @@ func TestWaitingRecordsAreNoLag(t *testing.T) {
 
 // The group has committed only in another topic, and would begin at the end of the log after its restart.
 func TestRestartBeforeTheFirstRecordIsDue(t *testing.T) {
-	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+	for name, opts := range quickCases(map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}}, "classic") {
 		t.Run(name, func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 				c.CreateTopic("orders", 1, 1, "delivery.delay.ms=600000")

@@ -11,9 +11,11 @@ import (
 
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestHistoryOfEachKindOfGroup(t *testing.T) {
+	testutil.OnlyInFull(t, "runs three brokers until sessions and offsets have expired")
 	clustertest.Run(t, clustertest.Options{Nodes: 3, Settings: []string{
 		"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0",
 		"offsets.retention.minutes=1", "offsets.retention.check.interval.ms=10000",

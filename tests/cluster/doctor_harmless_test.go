@@ -91,6 +91,7 @@ func TestBatchJobThatIsThenRetired(t *testing.T) {
 }
 
 func TestDeploymentsOfMembersWithOneClientID(t *testing.T) {
+	testutil.OnlyInFull(t, "replaces each member of a group three times")
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
 			withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
@@ -140,6 +141,7 @@ func TestReaderOfAPurgedTopic(t *testing.T) {
 
 // Some libraries commit the offset of the last processed record instead of the next one, so their lag never falls below 1.
 func TestConsumerThatCommitsOneOffsetLess(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates most of a topic's retention")
 	withDoctor(t, doctorNodes(1), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 2, 1, "retention.ms=600000")
 		producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))

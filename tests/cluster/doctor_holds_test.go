@@ -53,7 +53,7 @@ func (c *holdingCluster) wantPage(id int32, path, pattern string, matches bool) 
 }
 
 func TestHoldIsReportedUntilTheReplicaHasCompacted(t *testing.T) {
-	for name, test := range map[string]struct {
+	for name, test := range quickCases(map[string]struct {
 		disable func(c *holdingCluster, id int32)
 		advice  string
 	}{
@@ -62,7 +62,7 @@ func TestHoldIsReportedUntilTheReplicaHasCompacted(t *testing.T) {
 			c.Stop(id)
 			c.Start(id, "log.cleaner.enable=false")
 		}, "its log cleaner"},
-	} {
+	}, "down") {
 		t.Run(name, func(t *testing.T) {
 			withHolds(t, func(t *testing.T, c *holdingCluster) {
 				c.compact()

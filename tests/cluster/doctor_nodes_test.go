@@ -116,6 +116,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestStalledDisk(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the doctor's findings on three brokers")
 	withDoctor(t, doctorNodes(3), func(t *testing.T, c doctorCluster) {
 		c.finds()
 		responds := make(chan struct{})
@@ -213,6 +214,7 @@ func TestWriteCachingOnPurpose(t *testing.T) {
 }
 
 func TestBackupAndTierAreBehind(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates 17 minutes")
 	bucket := remote.NewFaulty(remote.NewMemory())
 	withDoctor(t, clustertest.Options{Nodes: 1, Bucket: bucket, Settings: []string{"remote.backup.enable=true"}}, func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1, "remote.storage.enable=true", "segment.bytes=1048576")

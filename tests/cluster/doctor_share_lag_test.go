@@ -66,6 +66,7 @@ func TestLagOfAShareGroup(t *testing.T) {
 }
 
 func TestShareGroupThatFinishesNothing(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates more than six minutes")
 	withDoctor(t, doctorNodes(1, "share.coordinator.state.topic.num.partitions=1"), func(t *testing.T, c doctorCluster) {
 		c.CreateTopic("orders", 1, 1)
 		c.produce(c.Client(), "orders", 1)

@@ -2,10 +2,13 @@ package cluster
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"net"
 	"testing"
 	"time"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func must[T any](v T, err error) T {
@@ -20,6 +23,19 @@ func check(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// quickCases returns the named cases of a table in `make test`, and all cases in `make test-full`.
+func quickCases[K comparable, V any](all map[K]V, names ...K) map[K]V {
+	quick := map[K]V{}
+	for _, name := range names {
+		c, ok := all[name]
+		if !ok {
+			panic(fmt.Sprint("the table has no case ", name))
+		}
+		quick[name] = c
+	}
+	return testutil.Size(quick, all)
 }
 
 // pass lets simulated time go by.

@@ -232,7 +232,7 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 	)
 	a, other := testutil.NewAuthority(t), testutil.NewAuthority(t)
 	otherFile := other.File(t.TempDir(), "other.pem", other.PEM)
-	for name, c := range map[string]struct {
+	for name, c := range quickCases(map[string]struct {
 		listeners string
 		lines     []string
 		// The answers to nothing, a password, a certificate, both, and a certificate of the other authority.
@@ -245,7 +245,7 @@ func TestRegistryKnowsClientsAsTheListenersDo(t *testing.T) {
 		"a trust store of its own":              {sasl + "," + ssl, []string{both, ownTrust + otherFile}, [5]int{refused, refused, unverified, 200, 200}},
 		"TLS that asks for no certificate":      {sasl + "," + ssl, []string{both, noneAsked}, [5]int{unverified, 200, unverified, 200, unverified}},
 		"certificates first and no authorizer":  {ssl + "," + sasl, []string{unguarded}, [5]int{unverified, 200, 200, 200, unverified}},
-	} {
+	}, "a certificate beside SASL is no login", "certificates first") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			lines := append(clustertest.SecureBetweenNodes(t, a, "SSL"), "log.dirs="+t.TempDir(), withRegistry, "listeners=PLAINTEXT://127.0.0.1:0,"+c.listeners,

@@ -235,12 +235,12 @@ func TestHTTPTokensNeedAListenerThatTheClientCouldUse(t *testing.T) {
 // The port's handshake follows the lenient listener MORE, and only LOCAL accepts tokens.
 func TestHTTPTokensNeedTheListenersTLS(t *testing.T) {
 	issuer := startIssuer(t)
-	for setting, want := range map[string][5]int{ // HTTP, HTTPS, a trusted certificate, another certificate, TLS 1.2
+	for setting, want := range quickCases(map[string][5]int{ // HTTP, HTTPS, a trusted certificate, another certificate, TLS 1.2
 		"ssl.client.auth=none":                                      {401, 200, 200, 200, 200},
 		"ssl.client.auth=required":                                  {401, 401, 200, 401, 401},
 		"ssl.enabled.protocols=TLSv1.3":                             {401, 200, 200, 200, 401},
 		"ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384": {401, 200, 200, 200, 401},
-	} {
+	}, "ssl.client.auth=required") {
 		clustertest.RunCase(t, setting, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			ca := testutil.NewAuthority(t)
 			n := clustertest.StartWithLogin(t, c, append(slices.Concat(clustertest.SecureBetweenNodes(t, ca, "SSL"), issuer.trustedBy("local")), withRegistry, twoClientListeners,

@@ -20,7 +20,7 @@ const (
 )
 
 func TestAddRejectsASourceWithAnAuthorizerUnlessTheOperatorHasChosen(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for name, tc := range quickCases(map[string]struct {
 		source, here                  []string
 		hidesACLs, noAccess, rejected bool
 	}{
@@ -30,7 +30,7 @@ func TestAddRejectsASourceWithAnAuthorizerUnlessTheOperatorHasChosen(t *testing.
 		"an empty setting":    {source: openByDefault, here: []string{withoutAuthorizer}},
 		"an authorizer":       {source: openByDefault, here: openByDefault},
 		"an unsecured source": {},
-	} {
+	}, "an authorizer", "no setting") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			f.source, f.here = inMemory(t, c, tc.source...), inMemory(t, c, tc.here...)

@@ -187,6 +187,7 @@ func TestHiddenTopicsAndGroupsStopTheSwitch(t *testing.T) {
 
 // The link may not list the ACLs, so only the copied offsets name the topic.
 func TestHiddenTopicIsFoundByItsOffsets(t *testing.T) {
+	testutil.OnlyInFull(t, "waits until a link has searched the offsets of its source")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c, openByDefault...)
 		f.source.CreateTopic("salaries", 1, -1)

@@ -81,7 +81,7 @@ func TestProducerHearsThatItsTransactionStayedBehind(t *testing.T) {
 // The cluster has two brokers, because a client that any broker gives metadata would stay.
 func TestClientsReturnToTheSourceAfterAFailedSwitch(t *testing.T) {
 	t.Parallel()
-	for name, hasGroups := range map[string]bool{"the source has groups": true, "the source has no group yet": false} {
+	for name, hasGroups := range quickCases(map[string]bool{"the source has groups": true, "the source has no group yet": false}, "the source has groups") {
 		clustertest.RunCase(t, name, clustertest.Options{Nodes: 2, Voters: 1, Settings: fewShards}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			f.here = c.Node(1)

@@ -221,7 +221,8 @@ func (f *following) settledAsDecided() {
 
 func TestSettlingReachesAllBrokers(t *testing.T) {
 	t.Parallel()
-	for groups, want := range map[metadata.LinkGroups][2]int{metadata.GroupsByLog: {3, 2}, metadata.GroupsByOffsets: {6, 1}, metadata.GroupsNone: {6, 0}} {
+	modes := map[metadata.LinkGroups][2]int{metadata.GroupsByLog: {3, 2}, metadata.GroupsByOffsets: {6, 1}, metadata.GroupsNone: {6, 0}}
+	for groups, want := range quickCases(modes, metadata.GroupsByLog) {
 		clustertest.RunCase(t, string(groups), clustertest.Options{Nodes: 3, Voters: 3, Settings: fewShards}, func(t *testing.T, c *clustertest.Cluster) {
 			f := &following{cluster: c, t: t, ctx: t.Context(), here: c.Node(1)}
 			cutUnevenly(f)

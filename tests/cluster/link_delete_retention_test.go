@@ -49,7 +49,8 @@ func (f *following) stored(n *clustertest.Node, topic string) (keys []string, ma
 // While the link is paused, the source aborts a transaction, deletes a key, and compacts the marker and the tombstone away.
 func TestPauseBeyondDeleteRetention(t *testing.T) {
 	t.Parallel()
-	for name, firstRetention := range map[string]string{"short from the start": "100", "lowered during the pause": "86400000"} {
+	retentions := map[string]string{"short from the start": "100", "lowered during the pause": "86400000"}
+	for name, firstRetention := range quickCases(retentions, "lowered during the pause") {
 		options := clustertest.Options{Nodes: 2, Voters: 1, Settings: append([]string{"default.replication.factor=2"}, fewShards...)}
 		clustertest.RunCase(t, name, options, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c, "log.cleaner.backoff.ms=20")

@@ -12,11 +12,13 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The group has an offset only in partition 0. Partition 1 has a record from before the group's start, 2 is empty, and 3 is added.
 func TestLatestSkipsNoFirstRecordAtACutover(t *testing.T) {
-	for _, groups := range []metadata.LinkGroups{metadata.GroupsByLog, metadata.GroupsByOffsets, metadata.GroupsNone} {
+	modes := []metadata.LinkGroups{metadata.GroupsByLog, metadata.GroupsByOffsets, metadata.GroupsNone}
+	for _, groups := range testutil.Size(modes[:1], modes) {
 		for _, removed := range []bool{false, true} {
 			clustertest.RunCase(t, fmt.Sprint(groups, ", removed=", removed), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 				f := newFollowing(t, c)

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var withLogin = []string{
@@ -167,6 +168,7 @@ func TestWhatALinkNeverForwards(t *testing.T) {
 }
 
 func TestForwardingOutlastsItsConnections(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates more than two minutes of a link")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := &forwarding{following: newFollowing(t, c, append([]string{"connections.max.reauth.ms=3000"}, withLogin...)...)}
 		admin := kadm.NewClient(f.client(f.source, kgo.SASL(plain.Auth{User: "admin", Pass: "pw"}.AsMechanism())))

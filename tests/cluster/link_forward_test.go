@@ -135,7 +135,7 @@ func TestForwardedBatchesThatTheSourceRewrites(t *testing.T) {
 }
 
 func TestForwarding(t *testing.T) {
-	for name, play := range map[string]func(*forwarding){
+	for name, play := range quickCases(map[string]func(*forwarding){
 		"requests are in flight together, and wait for the mirror": func(f *forwarding) {
 			f.send(sequencedBatch(0, "a"))
 			f.wantOffsets(0)
@@ -288,7 +288,8 @@ func TestForwarding(t *testing.T) {
 			}
 			f.rejected(f.here.Follow().Remove(f.ctx, "old", false), "--forward=false")
 		},
-	} {
+	}, "a batch whose response is lost is not sent again", "a lost source", "a pause finishes the batches in flight, and no batch overtakes a rejected one",
+		"the status tells forwarded writes from direct writes") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) { play(newForwarding(t, c)) })
 	}
 }
@@ -324,7 +325,7 @@ func TestForwardedBatchThatIsCompactedAway(t *testing.T) {
 }
 
 func TestPlannedLeaderChangeWaitsForForwardedBatches(t *testing.T) {
-	for name, change := range map[string]func(f *forwarding, leader int32){
+	for name, change := range quickCases(map[string]func(f *forwarding, leader int32){
 		"stop": func(f *forwarding, leader int32) { f.cluster.Stop(leader) },
 		"reassignment": func(f *forwarding, leader int32) {
 			others := slices.DeleteFunc(f.cluster.Running(), func(id int32) bool { return id == leader })
@@ -332,7 +333,7 @@ func TestPlannedLeaderChangeWaitsForForwardedBatches(t *testing.T) {
 			f.must(err)
 			f.cluster.Await("the new leader", func(img *metadata.Image) bool { return img.Topic("orders").Partitions[0].Leader != leader })
 		},
-	} {
+	}, "stop") {
 		clustertest.RunCase(t, name, clustertest.Options{Nodes: 3, Settings: []string{"default.replication.factor=3"}}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newForwarding(t, c)
 			leader := func() int32 { return c.Image().Topic("orders").Partitions[0].Leader }

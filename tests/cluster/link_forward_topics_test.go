@@ -47,6 +47,7 @@ func TestTopicsAreCreatedAtTheSourceWhileTheLinkForwards(t *testing.T) {
 
 // The client gets no fatal error, because the source may just have created the topic.
 func TestDoctorSaysWhyATopicIsNotCreatedAutomatically(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the doctor's findings about a link")
 	clustertest.Run(t, clustertest.Options{Nodes: 1}, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c)
 		f.here = c.Node(1)
@@ -240,7 +241,7 @@ func TestPositionStaysInATopicThatIsUndeleted(t *testing.T) {
 }
 
 func TestMovedConsumerReplaysNoOldTopicThatWasHidden(t *testing.T) {
-	for age, want := range map[time.Duration]int64{0: 0, 48 * time.Hour: -1} {
+	for age, want := range quickCases(map[time.Duration]int64{0: 0, 48 * time.Hour: -1}, 48*time.Hour) {
 		clustertest.RunCase(t, age.String(), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c, openByDefault...)
 			f.source.CreateTopic("orders", 1, 1)

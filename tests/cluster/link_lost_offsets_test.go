@@ -71,11 +71,11 @@ func (f *following) failOverAfterTwoCopies() {
 }
 
 func TestFailoverSkipsNoRecordThatTheSourceHasLost(t *testing.T) {
-	for groups, want := range map[metadata.LinkGroups]string{
+	for groups, want := range quickCases(map[metadata.LinkGroups]string{
 		metadata.GroupsByOffsets: "billing 2, idle 2, queue 1, bills 2",
 		metadata.GroupsByLog:     "billing 1, idle 2, queue 1, bills 2",
 		metadata.GroupsNone:      "billing 1, idle 2, queue 1, bills 2",
-	} {
+	}, metadata.GroupsByLog) {
 		clustertest.RunCase(t, string(groups), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f, lose := beforeALoss(t, c, groups)
 			lose()

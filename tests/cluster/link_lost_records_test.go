@@ -37,7 +37,7 @@ func afterALoss(t *testing.T, c *clustertest.Cluster) *following {
 }
 
 func TestStandbyKeepsTheRecordsThatItsSourceHasLost(t *testing.T) {
-	for name, play := range map[string]func(*following){
+	for name, play := range quickCases(map[string]func(*following){
 		"other partitions go on": func(f *following) {
 			f.source.Produce("orders", "x", "y", "z")
 			f.source.Produce("bills", "1")
@@ -98,7 +98,7 @@ func TestStandbyKeepsTheRecordsThatItsSourceHasLost(t *testing.T) {
 				return clustertest.Contains(fmt.Sprint(report.Problems), "has stopped copying, because the source cluster has lost data", "--now", "follow resume")
 			})
 		},
-	} {
+	}, "a failover keeps them", "resume discards them") {
 		clustertest.RunCase(t, name, clustertest.Options{Nodes: 3, Settings: []string{"default.replication.factor=3"}}, func(t *testing.T, c *clustertest.Cluster) {
 			play(afterALoss(t, c))
 		})

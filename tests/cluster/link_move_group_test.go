@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const toGregor, toSource = false, true
@@ -112,7 +113,7 @@ func TestMovedGroupIgnoresTheSource(t *testing.T) {
 
 // The group was last used at offset 3, in the cluster that it leaves. A broker that is killed during a move leaves the group frozen.
 func TestInterruptedMoveIsRepeatedOrUndone(t *testing.T) {
-	for _, frozen := range []metadata.GroupPlace{metadata.GroupArriving, metadata.GroupReturning} {
+	for _, frozen := range testutil.Size([]metadata.GroupPlace{metadata.GroupArriving}, []metadata.GroupPlace{metadata.GroupArriving, metadata.GroupReturning}) {
 		for _, back := range []bool{toGregor, toSource} {
 			clustertest.RunCase(t, fmt.Sprint(frozen, " back=", back), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 				f := withOffsetsLink(t, c)
@@ -178,6 +179,7 @@ func TestCommitAtTheSourceJustBeforeTheCutover(t *testing.T) {
 }
 
 func TestGroupThatHasFledAfterItsOffsetsExpired(t *testing.T) {
+	testutil.OnlyInFull(t, "moves a group over a link and back")
 	clustertest.Run(t, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 		f := withOffsetsLink(t, c)
 		f.source.CreateTopic("retired", 1, 1)

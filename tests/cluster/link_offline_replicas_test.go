@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // withStandbyOfTwo follows a topic "orders" with two partitions, and stops broker 2 of the standby.
@@ -57,14 +58,14 @@ func TestFailoverBelowMinISR(t *testing.T) {
 }
 
 func TestMirrorWithALostDiskCanBeDeleted(t *testing.T) {
-	for name, next := range map[string]func(*following){
+	for name, next := range quickCases(map[string]func(*following){
 		"failover": func(f *following) { f.switchNow(0, 0) },
 		"new copy": func(f *following) {
 			f.resume()
 			f.mustSwitch()
 			f.here.WantValues("orders", "a")
 		},
-	} {
+	}, "failover") {
 		clustertest.RunCase(t, name, clustertest.Options{Voters: 1}, func(t *testing.T, c *clustertest.Cluster) {
 			f := withStandbyOfTwo(t, c)
 			c.SetDisk(2, vfs.NewMem())
@@ -80,6 +81,7 @@ func TestMirrorWithALostDiskCanBeDeleted(t *testing.T) {
 }
 
 func TestFailoverWithOwnOffsetsBelowMinISR(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a source and two brokers through an outage and a failover")
 	options := clustertest.Options{Nodes: 2, Voters: 1, Settings: []string{"default.replication.factor=2", "offsets.topic.replication.factor=2"}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
 		f := newFollowing(t, c)

@@ -17,7 +17,7 @@ import (
 // An undeleted topic has a high log end and a high leader epoch, whatever topic it comes from. So has a busy topic.
 func TestMovedGroupKeepsItsOffsetOnlyInASuccessorOfItsTopic(t *testing.T) {
 	const orders, refunds = `{"topic":"orders"}`, `{"topic":"refunds","as":"orders"}`
-	for name, test := range map[string]struct {
+	for name, test := range quickCases(map[string]struct {
 		// Each of undeletes replaces the topic orders. The link sees the last, and without paused also the others.
 		undeletes []string
 		paused    bool
@@ -26,7 +26,7 @@ func TestMovedGroupKeepsItsOffsetOnlyInASuccessorOfItsTopic(t *testing.T) {
 		"another topic takes the name": {[]string{refunds}, false, -1},
 		"the undelete is repeated":     {[]string{orders, orders}, false, 1},
 		"the link misses an undelete":  {[]string{orders, orders}, true, 1},
-	} {
+	}, "another topic takes the name") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			f.source = withOwnBucket(t, c, "source", remote.NewMemory(), "remote.backup.enable=true", "http.address=127.0.0.1:9644")

@@ -9,11 +9,13 @@ import (
 	"github.com/gregor-broker/gregor/link/follow"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Kafka leaves a share group's start offset at -1 until the group finishes a record. The group has skipped the earlier records.
 func TestQueueWithoutAStartOffsetDoesNotStartOverAfterACutover(t *testing.T) {
-	for _, groups := range []metadata.LinkGroups{metadata.GroupsByLog, metadata.GroupsByOffsets, metadata.GroupsNone} {
+	modes := []metadata.LinkGroups{metadata.GroupsByLog, metadata.GroupsByOffsets, metadata.GroupsNone}
+	for _, groups := range testutil.Size(modes[:1], modes) {
 		clustertest.RunCase(t, string(groups), clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			f.source.CreateTopic("jobs", 1, -1)

@@ -245,7 +245,7 @@ func TestStraysOfASourceThatHasLostItsLastRecord(t *testing.T) {
 }
 
 func TestRecordsThatASnapshotBringsBackAreReported(t *testing.T) {
-	for _, then := range []string{"left", "acknowledged", "deleted again"} {
+	for _, then := range testutil.Size([]string{"acknowledged"}, []string{"left", "acknowledged", "deleted again"}) {
 		clustertest.RunCase(t, then, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			restart, store, disk := f.replaceableSource(), memstore.New(), vfs.NewMem()

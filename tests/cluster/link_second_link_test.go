@@ -35,14 +35,14 @@ func afterACutover(t *testing.T, c *clustertest.Cluster, how metadata.LinkGroups
 
 func TestAddChoosesAModeThatCanCutOver(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
+	for name, c := range quickCases(map[string]struct {
 		first, want metadata.LinkGroups
 		groups      []string
 	}{
 		"after log":                 {metadata.GroupsByLog, metadata.GroupsByOffsets, manyGroups},
 		"after log, with no groups": {metadata.GroupsByLog, metadata.GroupsByOffsets, nil},
 		"after offsets":             {metadata.GroupsByOffsets, metadata.GroupsByLog, manyGroups},
-	} {
+	}, "after log, with no groups") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 			f := afterACutover(t, cluster, c.first, c.groups)
 			fallsBack := c.want == metadata.GroupsByOffsets

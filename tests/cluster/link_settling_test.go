@@ -60,7 +60,7 @@ func (f *following) settlingByHand() (cuts []metadata.Cut) {
 // Each attempt gets one write further than the one before, and judges anew by what it finds.
 func TestSettlingIsInterruptedAfterEachWrite(t *testing.T) {
 	t.Parallel()
-	for name, order := range map[string]int{"forwards": 1, "backwards": -1} {
+	for name, order := range quickCases(map[string]int{"forwards": 1, "backwards": -1}, "forwards") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, c *clustertest.Cluster) {
 			f := newFollowing(t, c)
 			cutUnevenly(f)

@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func openSource(t *testing.T, o source.Options) *source.Source {
@@ -213,6 +214,7 @@ func TestInlineNeedsNoFile(t *testing.T) {
 
 // A broker ends a connection whose login has run out. A fetcher has made a new one by then.
 func TestFetchesOutlastTheLogin(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for a login to expire on the real clock")
 	t.Parallel()
 	b := brokertest.Start(t, brokertest.WithUser("admin", "secret"), brokertest.With("connections.max.reauth.ms", "1000"))
 	b.CreateTopic("orders", 1)

@@ -119,6 +119,7 @@ func TestCutoverWaitsForConsumersOfAMirrorTopic(t *testing.T) {
 }
 
 func TestCutoverWaitsForAShareGroupThatHasBegunHere(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for a cutover's patience and for two copies of the offsets")
 	inEachCutover(t, func(t *testing.T, f *following, cutover follow.SwitchRequest) {
 		f.startShareGroup("queue", "b", 1)
 		f.add(follow.AddRequest{Topics: "b"})

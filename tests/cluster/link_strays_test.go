@@ -111,10 +111,10 @@ func TestStraysAreNotAddedUnaskedToRecordsOfUnknownOrigin(t *testing.T) {
 }
 
 func TestSplitTransactionAfterCompaction(t *testing.T) {
-	for name, c := range map[string]struct{ here, source, markerGoes, whole bool }{
+	for name, c := range quickCases(map[string]struct{ here, source, markerGoes, whole bool }{
 		"nowhere": {whole: true}, "at the source": {source: true, whole: true}, "here": {here: true},
 		"in both": {here: true, source: true}, "of all that the source got later": {source: true, markerGoes: true},
-	} {
+	}, "nowhere", "here") {
 		clustertest.RunCase(t, name, clustertest.Options{}, func(t *testing.T, cluster *clustertest.Cluster) {
 			f := newFollowing(t, cluster, "log.cleaner.backoff.ms=20", "producer.id.expiration.ms=2000", "producer.id.expiration.check.interval.ms=500")
 			f.here = inMemory(t, cluster, "log.cleaner.backoff.ms=20")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // subscribeMetrics sets up a subscription as kafka-client-metrics does.
@@ -103,6 +104,7 @@ func TestClientMetricsAreOffered(t *testing.T) {
 
 // TestCollector: metrics reach a collector without any other way to see them.
 func TestCollector(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for the export of the metrics on the real clock")
 	t.Parallel()
 	got := make(chan []byte, 1)
 	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
 	"github.com/gregor-broker/gregor/tests/kit/commandtest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // frontEnds puts questions about records to the commands, the console and the metrics of one broker.
@@ -133,6 +134,7 @@ func (f frontEnds) transactor(topic string) *kgo.Client {
 
 // The aborted records take longer than --timeout.
 func TestReadersOutlastASlowAbortedTransaction(t *testing.T) {
+	testutil.OnlyInFull(t, "reads 6 MB of aborted records several times")
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		f.run("", "topic create orders copied replayed -p 1")
 		client := f.transactor("orders")
@@ -194,7 +196,7 @@ func TestReadersEndWhereCompactionHasRemovedTheLastRecords(t *testing.T) {
 func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 	t.Parallel()
 	const batches, lastOfOffset, lastOfLength = 100, 7, 11
-	for name, c := range map[string]struct {
+	for name, c := range quickCases(map[string]struct {
 		batch, at int64
 		bit       byte
 		// more is how many records a batch has besides its first.
@@ -210,7 +212,7 @@ func TestNoReaderTakesAFlippedBitForTheEnd(t *testing.T) {
 		"a length beyond the file": {50, lastOfLength - 2, 16, 0},
 		"a length a bit too long":  {50, lastOfLength, 128, 0},
 		"the last length":          {99, lastOfLength - 2, 16, 0},
-	} {
+	}, "into the next batch", "the last length") {
 		t.Run(name, func(t *testing.T) {
 			withFrontEnds(t, func(t *testing.T, f frontEnds) {
 				f.run("", "topic create orders copied -p 1")
@@ -252,7 +254,7 @@ func TestHarmlessGapsDoNotHideADamagedOffset(t *testing.T) {
 	t.Parallel()
 	const damaged, lastOfOffset = 264, 7 // a transaction takes 11 offsets
 	large := strings.Repeat("x", 10_000) // so that the first check does not reach the damage
-	for _, bit := range []byte{1, 8, 16, 32} {
+	for _, bit := range testutil.Size([]byte{8}, []byte{1, 8, 16, 32}) {
 		t.Run(fmt.Sprint("bit ", bit), func(t *testing.T) {
 			withFrontEnds(t, func(t *testing.T, f frontEnds) {
 				f.run("", "topic create orders copied -p 1")
@@ -321,7 +323,7 @@ func TestMemberDoesNotEndWhileItsGroupRebalances(t *testing.T) {
 
 func TestKeyedWritesReachTheKeysOfOtherLibraries(t *testing.T) {
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
-		for _, partitioner := range []string{"murmur2_random", "consistent_random", "fnv1a_random"} {
+		for _, partitioner := range testutil.Size([]string{"fnv1a_random"}, []string{"murmur2_random", "consistent_random", "fnv1a_random"}) {
 			f.run("", "topic create -p 3 -c cleanup.policy=compact "+partitioner)
 			f.run(customers(20, "%s:old"), "produce -k : --partitioner "+partitioner+" "+partitioner)
 			want := f.places(partitioner)
@@ -344,6 +346,7 @@ func TestKeyedWritesReachTheKeysOfOtherLibraries(t *testing.T) {
 }
 
 func TestKeyedWritesWhereNoHashFits(t *testing.T) {
+	testutil.OnlyInFull(t, "runs many commands that sample a topic's keys")
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		f.run("", "topic create state -p 2 -c cleanup.policy=compact")
 		f.run("", "topic create events hidden -p 2")
@@ -477,6 +480,7 @@ func TestSecondCopyIsRejected(t *testing.T) {
 }
 
 func TestNewGroupIsRejectedOnlyIfItWouldRepeatRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "runs about forty commands")
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		f.run("", "topic create orders -p 3")
 		f.run("", "topic create wider -p 7")

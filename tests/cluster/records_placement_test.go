@@ -8,6 +8,7 @@ import (
 
 	rules "github.com/gregor-broker/gregor/admin/records"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // partitionsOfKey returns where Java and librdkafka put a key.
@@ -34,6 +35,7 @@ func (f frontEnds) hasKeysOnce(topic string, count int) {
 }
 
 func TestBusyKeysDoNotHideTheHash(t *testing.T) {
+	testutil.OnlyInFull(t, "fills a topic beyond the sample of its keys")
 	withFrontEnds(t, func(t *testing.T, f frontEnds) {
 		f.run("", "topic create state large -p 2 -c cleanup.policy=compact")
 		var busy string

@@ -303,6 +303,7 @@ func TestWhatReplicatesDirectly(t *testing.T) {
 }
 
 func TestWhereTheSettingIsRejected(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts each of three brokers")
 	withZones(t, nil, func(t *testing.T, z *zones) {
 		z.admin.FindGroupCoordinators(t.Context(), "g")
 		if err := z.set("__consumer_offsets", enable, "true"); !errors.Is(err, kerr.InvalidConfig) {
@@ -326,6 +327,7 @@ func TestWhereTheSettingIsRejected(t *testing.T) {
 }
 
 func TestTheConsoleShowsThePathsOfAllBrokers(t *testing.T) {
+	testutil.OnlyInFull(t, "replicates several MB through the bucket")
 	withZones(t, []string{"http.address=127.0.0.1:9644"}, func(t *testing.T, z *zones) {
 		shows := func(pattern string) {
 			if page := z.page(2, "/ui/"); !regexp.MustCompile(pattern).Match(page) {
@@ -354,6 +356,7 @@ func TestASynchronousProducerHoldsNoMemoryWhileItWaits(t *testing.T) {
 }
 
 func TestAResponseLeavesBeforeItIsFull(t *testing.T) {
+	testutil.OnlyInFull(t, "replicates several MB through the bucket")
 	withZones(t, []string{"bucket.replication.interval.ms=2000", "fetch.max.bytes=1048576"}, func(t *testing.T, z *zones) {
 		if z.write(4*time.Second, likeLibrdkafka...); z.bytes("behind") > 0 || z.bytes("bucket") == 0 {
 			t.Errorf("%d bytes went directly, and %d through the bucket", z.bytes("behind"), z.bytes("bucket"))
@@ -385,6 +388,7 @@ func TestATransactionWaitsForTheMarkersOfThePreviousOne(t *testing.T) {
 }
 
 func TestWithoutMemoryForWaitingRequestsTheBucketIsLeft(t *testing.T) {
+	testutil.OnlyInFull(t, "sends 1,500 produce requests")
 	withZones(t, []string{"queued.max.request.bytes=1048576", "socket.request.max.bytes=1048576"}, func(t *testing.T, z *zones) {
 		client := z.Client(append(likeLibrdkafka, kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(1024))...)
 		for range 1500 {

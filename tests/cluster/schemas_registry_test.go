@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/schema/rest"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const withRegistry = "schema.registry.address=127.0.0.1:0"
@@ -202,12 +203,13 @@ func TestRegistryInACluster(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		w.start(ctx, c.Node(1), c.Node(2))
 		w.start(ctx, c.Node(2), c.Node(1))
-		w.await(20)
+		schemas := testutil.Size(5, 20)
+		w.await(schemas)
 		if leader, _ := c.Node(1).Image().Topic(rest.Topic).LeaderOf(0); leader != 3 {
 			t.Errorf("broker %d leads", leader)
 		}
 		c.Kill(3)
-		w.await(w.count() + 20)
+		w.await(w.count() + schemas)
 		stop()
 		w.writers.Wait()
 		w.check(c.Node(1))

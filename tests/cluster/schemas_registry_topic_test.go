@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func copySchema(t *testing.T, cl *kgo.Client, partition int32, subject string, id int, kind string) {
@@ -79,6 +80,7 @@ func TestSchemasMinISRGrowsWithTheReplicas(t *testing.T) {
 }
 
 func TestImportedSchemasTopicWithThreePartitions(t *testing.T) {
+	testutil.OnlyInFull(t, "runs the registry on three brokers through an outage and a restart")
 	options := clustertest.Options{Nodes: 3, Voters: 3, Settings: []string{withRegistry, "offsets.topic.replication.factor=1"}}
 	clustertest.Run(t, options, func(t *testing.T, c *clustertest.Cluster) {
 		n := c.Node(1)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestValidationWithoutTheRegistry(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a cluster for more than a minute")
 	withValidation(t, func(t *testing.T, c *clustertest.Cluster, v validating) {
 		v.create("warm", validatesRecords)
 		v.create("cold", validatesRecords)

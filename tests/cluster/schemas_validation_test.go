@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/schema/decode"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -188,6 +189,7 @@ func TestValidationOfWindowedKeys(t *testing.T) {
 }
 
 func TestValidationOfAQuietTopic(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a cluster for 40 seconds")
 	withValidation(t, func(t *testing.T, c *clustertest.Cluster, v validating) {
 		v.create("t", "value.schema.validation=json")
 		v.register("t-value", "JSON", `{}`)

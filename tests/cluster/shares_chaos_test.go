@@ -89,6 +89,7 @@ func shareLag(ctx context.Context, c *kgo.Client) int64 {
 // record is finished in the end, none is with two members at a time, and none comes again whose
 // end was answered. The second time brokers restart meanwhile.
 func TestShareGroupUnderFire(t *testing.T) {
+	testutil.OnlyInFull(t, "restarts each broker while members come and go")
 	t.Parallel()
 	for _, restarts := range testutil.Size([]bool{true}, []bool{false, true}) {
 		options := clustertest.Options{Nodes: 3, Settings: []string{"share.coordinator.state.topic.num.partitions=4", "offsets.topic.num.partitions=2"}}

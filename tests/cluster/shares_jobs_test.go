@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-broker/gregor/tests/kit/commandtest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // prints waits until gregor group jobs prints something, as its result or as its error.
@@ -37,6 +38,7 @@ func (q *jobQueue) leaveWaitingJobs() (stopWorker func()) {
 }
 
 func TestOperatorSteersJobs(t *testing.T) {
+	testutil.OnlyInFull(t, "runs a queue on three brokers through retries and a restart")
 	withJobQueue(t, 3, func(t *testing.T, q *jobQueue) {
 		q.CreateTopic("dlq.jobs", 1, 1, "errors.deadletterqueue.group.enable=true")
 		q.alter("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")

@@ -173,6 +173,7 @@ func TestQueueOutlastsAnOutageAndACrash(t *testing.T) {
 }
 
 func TestJobsOfHealthyWorkersRunOnce(t *testing.T) {
+	testutil.OnlyInFull(t, "simulates a job of three minutes")
 	withJobQueue(t, 1, func(t *testing.T, q *jobQueue) {
 		for range 2 {
 			q.start(func(job string) bool {

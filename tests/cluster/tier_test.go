@@ -143,7 +143,8 @@ func TestATieredTopicInACluster(t *testing.T) {
 // The replica that has the records of a lost object is away, and the leader's disk begins later.
 func TestAReplicaKeepsTheLastCopyOfLostRecords(t *testing.T) {
 	t.Parallel()
-	for name, setAside := range map[string]bool{"the replica continues its log": false, "the replica begins again": true} {
+	cases := map[string]bool{"the replica continues its log": false, "the replica begins again": true}
+	for name, setAside := range quickCases(cases, "the replica begins again") {
 		t.Run(name, func(t *testing.T) {
 			bucket := remote.NewMemory()
 			synctest.Test(t, func(t *testing.T) {

@@ -48,10 +48,15 @@ func helpTexts(t *testing.T) map[string]string {
 func TestHelpUsesKafkasTerms(t *testing.T) {
 	flagName := regexp.MustCompile(`--[\w.-]+`) // the names of flags are promised
 	texts := helpTexts(t)
+	for command, text := range texts {
+		texts[command] = strings.ToLower(strings.Join(strings.Fields(flagName.ReplaceAllString(text, "")), " "))
+	}
 	for pattern, better := range testutil.PrivateWords {
-		private := regexp.MustCompile(`(?i).{0,30}\b(` + pattern + `)\b.{0,30}`)
-		for command, text := range texts {
-			prose := strings.Join(strings.Fields(flagName.ReplaceAllString(text, "")), " ")
+		letters, private := regexp.MustCompile(pattern), regexp.MustCompile(`.{0,30}\b(`+pattern+`)\b.{0,30}`)
+		for command, prose := range texts {
+			if !letters.MatchString(prose) { // this search is much faster
+				continue
+			}
 			for _, m := range private.FindAllStringSubmatch(prose, -1) {
 				t.Errorf("%s: instead of %q write %s: ...%s...", command, m[1], better, m[0])
 			}

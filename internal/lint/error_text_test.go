@@ -5,8 +5,10 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -27,7 +29,12 @@ func TestNothingDecidesByTheTextOfAnError(t *testing.T) {
 			continue
 		}
 		for _, name := range p.GoFiles {
-			found := decisionsByErrorText(t, filepath.Join(p.Dir, name), nil)
+			path := filepath.Join(p.Dir, name)
+			src, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			found := decisionsByErrorText(t, path, string(src))
 			if rel := p.rel() + "/" + name; len(found) > 0 && readsErrorTexts[rel] != "" {
 				delete(unused, rel)
 				continue
@@ -43,8 +50,11 @@ func TestNothingDecidesByTheTextOfAnError(t *testing.T) {
 }
 
 // decisionsByErrorText finds searches in the text of an error, and comparisons of that text with a literal.
-func decisionsByErrorText(t *testing.T, path string, src any) (found []token.Position) {
+func decisionsByErrorText(t *testing.T, path, src string) (found []token.Position) {
 	t.Helper()
+	if !strings.Contains(src, ".Error()") && !strings.Contains(src, ".Message") && !strings.Contains(src, ".ErrorMessage") {
+		return nil // most files need not be parsed
+	}
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, path, src, parser.SkipObjectResolution)
 	if err != nil {

@@ -125,11 +125,15 @@ func TestIndexListsEveryPage(t *testing.T) {
 // TestCodeNamesPagesThatExist follows the paths into the manual and the design that messages, alerts, comments and code spans have.
 func TestCodeNamesPagesThatExist(t *testing.T) {
 	for _, dir := range []string{"docs", "design"} {
-		out := git(t, "grep", "--untracked", "-IoE", dir+`/[a-z/-]+\.md(#[a-z0-9_-]+)?`)
+		out := git(t, "grep", "--untracked", "-IF", dir+"/") // git is slow with a pattern
+		path := regexp.MustCompile(dir + `/([a-z/-]+\.md(#[a-z0-9_-]+)?)`)
 		pages := pagesBelow(t, dir)
 		for line := range strings.Lines(out) {
-			if file, link, _ := strings.Cut(strings.TrimSpace(line), ":"+dir+"/"); !inManual(pages, link) {
-				t.Errorf("%s: %s/%s leads nowhere", file, dir, link)
+			file, text, _ := strings.Cut(line, ":")
+			for _, m := range path.FindAllStringSubmatch(text, -1) {
+				if !inManual(pages, m[1]) {
+					t.Errorf("%s: %s leads nowhere", file, m[0])
+				}
 			}
 		}
 	}

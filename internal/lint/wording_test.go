@@ -46,6 +46,9 @@ var notProse = regexp.MustCompile(`(?s:<!-- The tables of keys.*<!-- end of the 
 func privateWordsIn(page string) (found []string) {
 	prose := strings.ToLower(strings.Join(strings.Fields(notProse.ReplaceAllString(withoutCode(page), " # ")), " "))
 	for _, pattern := range slices.Sorted(maps.Keys(testutil.PrivateWords)) {
+		if !regexp.MustCompile(pattern).MatchString(prose) {
+			continue // without \b, the search jumps to the pattern's first letters, which is many times faster
+		}
 		for _, at := range regexp.MustCompile(`\b(`+pattern+`)\b`).FindAllStringIndex(prose, -1) {
 			context := prose[max(at[0]-30, 0):min(at[1]+30, len(prose))]
 			found = append(found, fmt.Sprintf("instead of %q write %s: ...%s...", prose[at[0]:at[1]], testutil.PrivateWords[pattern], context))

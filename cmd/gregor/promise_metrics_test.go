@@ -34,6 +34,7 @@ func TestPromisedMetrics(t *testing.T) {
 	nodes := startNodesWithAllMetrics(t)
 
 	seen := map[string]bool{}
+	addMetricsOfLargeFamily(t, seen)
 	var facts, unseen []string
 	// No event tells of a new series.
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
@@ -85,14 +86,15 @@ func startNodesWithAllMetrics(t *testing.T) []*process {
 	if body := responseBody(t, resp, err); resp.StatusCode >= 300 {
 		t.Fatalf("the link was not added: %s", body)
 	}
-	return []*process{first, second, linked, startNodeWithLargeFamily(t)}
+	return []*process{first, second, linked}
 }
 
-// startNodeWithLargeFamily starts a node whose producers take well over the 40% of its memory limit at which it warns. The live heap
-// decides, so with fewer producers a garbage collection would end the warning.
-func startNodeWithLargeFamily(t *testing.T) *process {
+// addMetricsOfLargeFamily adds producers to a node until it warns at 40% of its memory limit, and adds the metrics of that moment.
+// The live heap decides, so a garbage collection may end a warning, but not after all requests. So near its limit the node collects
+// garbage all the time, which is why it gets no more producers than it needs, and does not stay.
+func addMetricsOfLargeFamily(t *testing.T, facts map[string]bool) {
 	t.Helper()
-	const requests, producersEach = 180, 900
+	const requests, producersEach, requestsPerScrape = 180, 900, 10
 	p := start(t, t.TempDir(), []string{"GOMEMLIMIT=32MiB"}, "--override", "http.address=127.0.0.1:0", "--override", "metadata.store=memory",
 		"--override", "listeners=PLAINTEXT://127.0.0.1:0")
 	client := newClient(t, p.addr)
@@ -100,20 +102,22 @@ func startNodeWithLargeFamily(t *testing.T) *process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range int64(requests) {
-		topic := kmsg.ProduceRequestTopic{Topic: created.Topic, TopicID: created.ID}
-		for j := range int64(producersEach) {
-			params := protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: i*producersEach + j}}
-			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: protocol.AppendBatch(nil, params, []protocol.Record{{}})})
+	var sent int64
+	clustertest.TrueWithin(t, 2*time.Minute, "the node reports the family", func() bool {
+		for end := min(sent+requestsPerScrape, requests); sent < end; sent++ {
+			topic := kmsg.ProduceRequestTopic{Topic: created.Topic, TopicID: created.ID}
+			for j := range int64(producersEach) {
+				params := protocol.BatchParams{BaseTimestamp: time.Now().UnixMilli(), Producer: &protocol.Producer{ID: sent*producersEach + j}}
+				topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: protocol.AppendBatch(nil, params, []protocol.Record{{}})})
+			}
+			if _, err := client.Request(t.Context(), &kmsg.ProduceRequest{Acks: 1, Topics: []kmsg.ProduceRequestTopic{topic}}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if _, err := client.Request(t.Context(), &kmsg.ProduceRequest{Acks: 1, Topics: []kmsg.ProduceRequestTopic{topic}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	clustertest.TrueWithin(t, time.Minute, "the node reports the family", func() bool {
-		return strings.Contains(get(t, "http://"+p.http+"/metrics/kafka"), `family="clicks"`)
+		return strings.Contains(addMetrics(t, facts, p.http, "/metrics/kafka"), `family="clicks"`)
 	})
-	return p
+	addMetrics(t, facts, p.http, "/metrics")
+	p.stop()
 }
 
 // makeTraffic leaves a tiered topic, a transactional id, a group with an offset, and a replication throttle.
@@ -179,10 +183,12 @@ func responseBody(t *testing.T, resp *http.Response, err error) string {
 var labelPair = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
 
 // addMetrics adds a fact for the type of each metric of a page, and a fact for each label, so that a further label is an addition.
-func addMetrics(t *testing.T, facts map[string]bool, address, page string) {
+// It returns the page's text.
+func addMetrics(t *testing.T, facts map[string]bool, address, page string) string {
 	t.Helper()
 	var name string
-	for line := range strings.Lines(get(t, "http://"+address+page)) {
+	text := get(t, "http://"+address+page)
+	for line := range strings.Lines(text) {
 		if declaration, ok := strings.CutPrefix(strings.TrimSpace(line), "# TYPE "); ok {
 			name, _, _ = strings.Cut(declaration, " ")
 			facts[page+" "+declaration] = true
@@ -192,6 +198,7 @@ func addMetrics(t *testing.T, facts map[string]bool, address, page string) {
 			}
 		}
 	}
+	return text
 }
 
 func documentedButUnseen(t *testing.T, facts []string) (names []string) {

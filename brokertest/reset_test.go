@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestResetRestoresWhatTheConfigurationNames(t *testing.T) {
@@ -63,7 +64,7 @@ func TestResetWhileClientsCreateTopics(t *testing.T) {
 		})
 	}
 	observer := client(t, brokers[0]).SeedBrokers()[0]
-	for range 30 {
+	for range testutil.Size(10, 30) {
 		brokers[0].Reset()
 		all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, observer)
 		if err != nil || len(all.Topics) != 1 || len(all.Topics[0].Partitions) != 3 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A child process shares the broker's lock and listeners from its fork until its exec.
@@ -26,7 +27,7 @@ func TestRestartWhileTheTestStartsPrograms(t *testing.T) {
 		}
 	})
 	address := b.Addr()
-	for range 100 {
+	for range testutil.Size(10, 100) {
 		b.Restart()
 	}
 	if b.Addr() != address {

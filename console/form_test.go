@@ -38,6 +38,7 @@ func TestAddressOfEveryChangeLeadsToAPage(t *testing.T) {
 }
 
 func TestChangeIsConfirmedOnce(t *testing.T) {
+	t.Parallel()
 	_, s := newChangeable(t)
 	g := &guest{t: t, site: s, host: "localhost:9644", remote: "127.0.0.1:1"}
 	next := g.do("POST", "/ui/topics/orders/write", "value=x").Header().Get("Location")

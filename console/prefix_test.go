@@ -10,6 +10,7 @@ import (
 )
 
 func TestEveryAddressHasThePrefix(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 1)
 	w.topic("orders", 1, 1)
 	s := w.site()

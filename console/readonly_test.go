@@ -10,6 +10,7 @@ import (
 // TestReadOnly has a console that may change nothing refuse every change and every form for
 // one, and lists offer none.
 func TestReadOnly(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 1)
 	w.topic("orders", 1, 1)
 	w.topic("__consumer_offsets", 1, 1)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 var began = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -26,7 +27,7 @@ func (w *world) visitor(path string) *visit {
 // TestScan reads topics with gaps, compressed batches and records of all sizes in both
 // directions, and goes on from cursors. Every record has to come once, in order.
 func TestScan(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range testutil.Size[uint64](4, 12) {
 		rnd := rand.New(rand.NewPCG(seed, 7))
 		w := newWorld(t, 2)
 		w.logs = map[partition][]protocol.Batch{}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // timedWorld finds offsets by time. Its topic t has one partition.
@@ -72,7 +73,8 @@ func TestSearchBackFromATimeFindsRecordsThatAreOutOfOrder(t *testing.T) {
 	s := newTimedWorld(t, slices.Concat(minutes, slices.Repeat([]int{70}, 3*firstWindow), []int{3})...).site()
 	shows(t, s, "/ui/topics/t?in=key&q=k10&at=2026-01-31+12:15", ">k10<", "Looked at 321 records", "100% of the topic")
 	var seconds atomic.Int64
-	for _, now := range []func() time.Time{time.Now, func() time.Time { return time.Unix(seconds.Add(1), 0) }} { // which ends each page early
+	clocks := []func() time.Time{time.Now, func() time.Time { return time.Unix(seconds.Add(1), 0) }} // which ends each of many pages early
+	for _, now := range testutil.Size(clocks[:1], clocks) {
 		s.o.Now = now
 		if keys, _ := allPages(t, s, "/ui/topics/t?at=2026-01-31+12:05"); strings.Join(keys, " ") != "k5 k4 k2 k1 k0 k3" {
 			t.Errorf("the records up to 12:05 are %v", keys)

@@ -92,6 +92,7 @@ func TestClusterForms(t *testing.T) {
 // TestClusterOfRoles: controllers and brokers are processes of their own. The
 // brokers know nothing but the voters' addresses, and start before them.
 func TestClusterOfRoles(t *testing.T) {
+	testutil.OnlyInFull(t, "it starts five nodes, three of them with etcd")
 	t.Parallel()
 	c := newEtcdCluster(t, 3)
 	c.NodeSettings[11], c.NodeSettings[12] = internalListener, internalListener

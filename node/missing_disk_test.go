@@ -43,6 +43,7 @@ func moveDir(t *testing.T, dir string) (back func()) {
 // without a log directory it serves what is in the other one, and nothing of the missing
 // one as empty. With all disks back every record is there.
 func TestSingleNodeWithoutADisk(t *testing.T) {
+	testutil.OnlyInFull(t, "it restarts a node with etcd several times, and waits for writes to fail")
 	t.Parallel()
 	const partitions = 4
 	dir := t.TempDir()

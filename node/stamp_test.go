@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-broker/gregor/node"
 	"github.com/gregor-broker/gregor/storage/vfs"
 	"github.com/gregor-broker/gregor/tests/kit/clustertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Broker 3 has a partition on each of two disks and stops last. Broker 2, which has the other replicas, stays down. So broker 3
@@ -77,7 +78,7 @@ func stopWithATopicOnEachDisk(t *testing.T, c *clustertest.Cluster) {
 // The last leader returns with another disk than it stopped with. Broker 2 has all records.
 func TestLastLeaderReturnsWithAnotherDisk(t *testing.T) {
 	t.Parallel()
-	for _, disk := range []string{"empty", "snapshot", "partition removed"} {
+	for _, disk := range testutil.Size([]string{"snapshot"}, []string{"empty", "snapshot", "partition removed"}) {
 		root := t.TempDir()
 		clustertest.RunCase(t, disk, clustertest.Options{Nodes: 2, Voters: 1}, func(t *testing.T, c *clustertest.Cluster) {
 			dir, snapshot := filepath.Join(root, "3"), filepath.Join(root, "snapshot")

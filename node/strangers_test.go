@@ -107,7 +107,7 @@ func TestStrangerGetsNothingThatTheAuthorizerDenies(t *testing.T) {
 	trusting.ServerName = clustertest.IP(1)
 	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	for _, clients := range testutil.Size([]string{"SASL_SSL"}, protocols) {
-		for _, controller := range append([]string{unmapped}, protocols...) {
+		for _, controller := range append([]string{unmapped}, testutil.Size([]string{"PLAINTEXT"}, protocols)...) {
 			for _, a := range authorizations {
 				// etcd needs the real clock.
 				clustertest.RunCase(t, clients+"/"+controller+"/"+a.name, clustertest.Options{RealClock: true}, func(t *testing.T, c *clustertest.Cluster) {

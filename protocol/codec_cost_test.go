@@ -4,10 +4,13 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestCompressionTakesMemoryInProportion guards against growing the output block by block, which costs its square.
 func TestCompressionTakesMemoryInProportion(t *testing.T) {
+	testutil.OnlyInFull(t, "each codec compresses 8 MB, because its tables would outweigh less")
 	src := make([]byte, 8<<20)
 	for i := range src {
 		src[i] = byte(rand.Uint32()) // does not compress: the output is as large

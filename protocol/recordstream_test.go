@@ -108,7 +108,7 @@ func withPayload(codec Codec, payload []byte, count int32) Batch {
 func TestRecordStreamIsTheReader(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for range testutil.Size(6, 20) {
+	for range testutil.Size(3, 20) {
 		records := someRecords(rng, rng.IntN(40))
 		for codec := None; codec <= Zstd; codec++ {
 			b := Batch(AppendBatch(nil, BatchParams{BaseTimestamp: 1, Codec: codec}, records))
@@ -147,7 +147,7 @@ func TestRecordStreamIsTheReader(t *testing.T) {
 
 // TestRecordStreamLimits: what a batch may unpack to, and what may be in memory of it.
 func TestRecordStreamLimits(t *testing.T) {
-	records := make([]Record, 40)
+	records := make([]Record, testutil.Size(14, 40)) // more than the limits below
 	for i := range records {
 		records[i] = Record{OffsetDelta: int32(i), Value: make([]byte, 1<<20)}
 	}
@@ -176,10 +176,10 @@ func TestRecordStreamLimits(t *testing.T) {
 	plain := AppendBatch(nil, BatchParams{BaseTimestamp: 1}, records)[BatchHeaderLen:]
 	raw := withPayload(Snappy, s2.EncodeSnappy(nil, plain), int32(len(records)))
 	if _, err := walk(raw, Limits{Total: 64 << 20, Memory: 8 << 20}); !errors.Is(err, ErrNeedsMemory) {
-		t.Errorf("a raw snappy block of 40 MB: %v", err)
+		t.Errorf("a raw snappy block of %d MB: %v", len(records), err)
 	}
 	if n, err := walk(raw, Limits{Total: 64 << 20, Memory: 64 << 20}); n != len(records) || err != nil {
-		t.Errorf("a raw snappy block of 40 MB: %d records, %v", n, err)
+		t.Errorf("a raw snappy block of %d MB: %d records, %v", len(records), n, err)
 	}
 }
 

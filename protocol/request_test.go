@@ -74,7 +74,7 @@ func TestDecodeAmplification(t *testing.T) {
 	if testing.Short() || testutil.Race {
 		t.Skip("walks some thousand large requests")
 	}
-	size := testutil.Size(32<<10, 256<<10)
+	size := testutil.Size(16<<10, 256<<10)
 	everyRequest(func(key, version int16, s *schema) {
 		if version != int16(s.hi) && version != int16(s.lo) {
 			return

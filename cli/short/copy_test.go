@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func targetOptions(b broker) string {
@@ -26,6 +27,7 @@ func targetOptions(b broker) string {
 
 // TestCopyKeepsRecords writes and reads with another client.
 func TestCopyKeepsRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "each case creates two topics and copies records of up to 600 KB")
 	t.Parallel()
 	source, target := brokertest.Start(t), brokertest.Start(t)
 	data := rapid.OneOf(rapid.SampledFrom([][]byte{nil, {}, []byte("a"), []byte("\x00\x00\x00\x00\x01b"), bytes.Repeat([]byte{1}, 600<<10)}), rapid.SliceOf(rapid.Byte()))
@@ -147,7 +149,7 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 		fill("grown", 2, "murmur2")
 		must(t, b.Addr(), "", "topic alter grown -p 3")
 		must(t, b.Addr(), strings.Repeat(keys, 12), "produce grown -k :") // the latest keys hide the older ones
-		for i, c := range []struct {
+		cases := []struct {
 			source           string
 			partitions       int
 			has, flags, want string
@@ -159,7 +161,8 @@ func TestCopyKeepsEachKeyInOnePartition(t *testing.T) {
 			{"single", 4, "consistent", "", "consistent"},
 			{"single", 4, "", "--partitioner consistent", "consistent"},
 			{"grown", 4, "", "--partitioner murmur2", "murmur2"},
-		} {
+		}
+		for i, c := range cases[:testutil.Size(3, len(cases))] {
 			target, model := fmt.Sprint("target", i), fmt.Sprint("model", i)
 			fill(target, c.partitions, c.has)
 			fill(model, c.partitions, c.want)
@@ -424,6 +427,7 @@ func TestCopyGivesRecordsTheTargetsSchemaIDs(t *testing.T) {
 }
 
 func TestCopyRejectsATargetWhoseSettingsAreHidden(t *testing.T) {
+	testutil.OnlyInFull(t, "its commands log in and join a group on the real clock")
 	t.Parallel()
 	b := brokertest.Start(t, brokertest.WithUser("admin", "secret"), brokertest.WithUser("app", "secret"), brokertest.WithACLs("admin"))
 	const login = " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.password=secret -X sasl.username="

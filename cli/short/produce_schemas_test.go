@@ -78,7 +78,7 @@ func TestCopiesOfRandomHistoriesKeepTheirMeaning(t *testing.T) {
 	setLevel(t, source, sr.CompatNone, ":.dev:")
 	setLevel(t, target, sr.CompatNone)
 	simpler := simplerRegistry(t, source, checkByLevel)
-	for round := range testutil.Cases(9, 90) {
+	for round := range testutil.Cases(3, 90) {
 		format, topic, context := sr.SchemaType(round%3), fmt.Sprint("t", round), pick("", ":.dev:")
 		keys, values := randomHistory(t, random, source, format, context, topic+"-key"), randomHistory(t, random, source, format, context, topic+"-value")
 		randomHistory(t, random, target, format, "", topic+pick("-key", "-value"))
@@ -212,6 +212,7 @@ func TestOnlyASubjectOrAnOptionGivesDataASchema(t *testing.T) {
 }
 
 func TestCopyMakesNoOlderSchemaTheLatest(t *testing.T) {
+	testutil.OnlyInFull(t, "it copies schemas between two registries seven times")
 	simulate(t, func(t *testing.T) {
 		source, target := startBroker(t), startBroker(t)
 		var versions []sr.Schema

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/cli/short"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // must runs a command line that succeeds, and returns what it printed.
@@ -179,6 +180,7 @@ func TestLinesThatAreTooLong(t *testing.T) {
 // TestPartitionWithoutLeader: a broker is down, and with it the only replica of a partition.
 // All others are shown, and that one as what it is.
 func TestPartitionWithoutLeader(t *testing.T) {
+	testutil.OnlyInFull(t, "its commands wait on the real clock for a broker that is down")
 	t.Parallel()
 	b := brokertest.StartCluster(t, 3)
 	addr := b[0].Addr()

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // recordStep is a command line with its input, its exact output, and parts of its standard error and of its error.
@@ -43,7 +44,7 @@ func TestLinesOfAllSizesKeepTheirContent(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := startBroker(t)
 		var lines strings.Builder
-		for i := range 30_000 {
+		for i := range testutil.Size(5000, 30_000) {
 			size := []int{0, 7, 300, 1}[i%4]
 			if i%1000 == 2 {
 				size = 70_000 // more than one read
@@ -83,7 +84,7 @@ func TestRoundTripKeepsRecords(t *testing.T) {
 	}
 	round := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		written := rapid.SliceOfN(record, 1, 12).Draw(rt, "records")
+		written := rapid.SliceOfN(record, 1, testutil.Size(4, 12)).Draw(rt, "records")
 		round++
 		source, target := fmt.Sprint("source", round), fmt.Sprint("target", round)
 		b.CreateTopic(source, 2)

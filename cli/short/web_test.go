@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/brokertest"
 	"github.com/gregor-broker/gregor/cli"
 	"github.com/gregor-broker/gregor/tests/kit/commandtest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // outputOf returns what a command prints, and its error. The name of a file in --config stands for its bootstrap.servers.
@@ -65,6 +66,7 @@ func httpPortOf(t *testing.T, clusterID, process string, requests *atomic.Int32)
 }
 
 func TestHTTPAddressMustAgreeWithTheNamedServers(t *testing.T) {
+	testutil.OnlyInFull(t, "it runs several commands for each case on the real clock")
 	t.Parallel()
 	b := brokertest.Start(t)
 	session, props := &cli.Session{Err: io.Discard}, cli.Properties{"bootstrap.servers": b.Addr()}

@@ -232,7 +232,7 @@ func TestDevCleansUp(t *testing.T) {
 // A launcher may close standard input and send a signal too, which can arrive at any step of the exit.
 func TestDevHandlesSignalsUntilItExits(t *testing.T) {
 	t.Parallel()
-	for range 5 {
+	for range testutil.Size(1, 5) {
 		l := launch(t, t.TempDir(), nil)
 		var signalling sync.WaitGroup
 		signalling.Go(func() {

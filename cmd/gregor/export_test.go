@@ -147,6 +147,7 @@ func TestExportWritesKafkasConfiguration(t *testing.T) {
 }
 
 func TestExportWarnsOfWaitingRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "it starts a broker and two commands as processes")
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz")
 	p := start(t, dir, nil, "server.properties")
@@ -163,6 +164,7 @@ func TestExportWarnsOfWaitingRecords(t *testing.T) {
 }
 
 func TestWriteCachingBetweenGregorAndKafka(t *testing.T) {
+	testutil.OnlyInFull(t, "it starts a broker and three commands as processes")
 	t.Parallel()
 	dir := storedNode(t, "testdata/format-1-stopped.tar.gz", "log.flush.interval.messages=9223372036854775807")
 	namesLine := regexp.MustCompile(`server.properties:\d+: log.flush.interval.messages: the maximum means log.write.caching=true`)

@@ -33,6 +33,7 @@ func TestStorageToolTakesInstallersCommandLines(t *testing.T) {
 }
 
 func TestZooKeeperFileOfSeveralBrokersIsRefusedAtTheFirstStart(t *testing.T) {
+	testutil.OnlyInFull(t, "it starts a broker and five commands as processes")
 	t.Parallel()
 	const ensemble, replicated = "zookeeper.connect=a:2181,b:2181,c:2181/kafka\n", "default.replication.factor=3\n"
 	used := t.TempDir()

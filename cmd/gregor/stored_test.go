@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/journal"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A released format is a pair of archives in testdata: a data directory as a broker of that
@@ -229,7 +230,7 @@ func TestStoredData(t *testing.T) {
 	if err != nil || len(archives) < 2 {
 		t.Fatal(archives, err)
 	}
-	for _, archive := range archives {
+	for _, archive := range testutil.Size([]string{archives[0], archives[len(archives)-1]}, archives) {
 		t.Run(filepath.Base(archive), func(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, archive, dir)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-broker/gregor/brokertest"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // openTerminal returns the two ends of a pseudo-terminal: that of the person, and that of the program.
@@ -53,7 +54,7 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 	b := brokertest.Start(t)
 	b.CreateTopic("orders", 1)
 	b.CreateTopic("customers", 1, "cleanup.policy=compact")
-	for _, step := range []struct{ line, answer, question, shows string }{
+	steps := []struct{ line, answer, question, shows string }{
 		{"group reset billing --to start -t orders", "n", "Reset 1 offset of billing?", "nothing was changed"},
 		{"group list", "", "", "no groups"},
 		{"group reset billing --to start -t orders", "y", "Reset 1 offset of billing?", "1 offset reset"},
@@ -64,7 +65,8 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 		{"topic delete orders", "y", "Delete 1 topic?", ""},
 		{"topic delete customers --yes", "", "", ""},
 		{"topic list", "", "", "no topics"},
-	} {
+	}
+	for _, step := range steps[:testutil.Size(3, len(steps))] {
 		screen, terminal := openTerminal(t)
 		cmd := command(t.Context(), t.TempDir(), append(strings.Fields(step.line), "-b", b.Addr())...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = terminal, terminal, terminal

@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestOnlyReplicaOutlivesItsTopicID(t *testing.T) {
+	testutil.OnlyInFull(t, "it starts a broker process with etcd three times")
 	t.Parallel()
 	dir := t.TempDir()
 	args := []string{"--override", "listeners=PLAINTEXT://127.0.0.1:0", "--override", "http.address=", "--override", "schema.registry.address="}

@@ -178,7 +178,7 @@ func (w *world) wantSameAfterCompaction(stride int) {
 }
 
 func TestEveryCompactedLogLoadsToTheSameState(t *testing.T) {
-	for seed := range uint64(testutil.Cases(2, 30)) {
+	for seed := range uint64(testutil.Cases(1, 30)) {
 		playLives(t, seed, func(w *world) { w.wantSameAfterCompaction(11) }).wantSameAfterCompaction(1)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Offsets stay for their retention time after the last member left, also those of partitions
@@ -45,6 +46,7 @@ func TestOffsetsOutliveTheLastMember(t *testing.T) {
 		}, func() { (&modernConsumer{client: a}).leave(w) })
 	})
 	t.Run("streams", func(t *testing.T) {
+		testutil.OnlyInFull(t, "a second kind of member sends heartbeats for eight days")
 		w := newWorld(t)
 		w.img = testTopics(t, 1, map[string]int{"t": 1})
 		a := newThread("a", "p")

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/coordinator/group/assignor"
 	"github.com/gregor-broker/gregor/coordinator/runtime"
 	"github.com/gregor-broker/gregor/metadata"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestShareRecordsAreKafkas compares with the bytes that Apache Kafka 4.4.0's own classes write.
@@ -194,7 +195,7 @@ func TestShareOffsetsAreReset(t *testing.T) {
 
 // TestShareGroupSurvivesItsCoordinator: what a new coordinator reads is what the old one had.
 func TestShareGroupSurvivesItsCoordinator(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testutil.Size[uint64](8, 30) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		w := newWorld(t)
 		epochs := map[string]int32{}

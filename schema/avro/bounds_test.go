@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestJSONIsBounded has short schemas and payloads that stand for much.
@@ -31,6 +33,9 @@ func TestJSONIsBounded(t *testing.T) {
 		"a megabyte of numbers": {list(`"int"`), append(append([]byte{0x80, 0x80, 0x80, 0x01}, make([]byte, 1<<20)...), 0), true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if strings.Contains(tc.schema, doubling) {
+				testutil.OnlyInFull(t, "it writes 16 MB of text in pieces of a few bytes")
+			}
 			s, err := Format{}.Parse(tc.schema, nil)
 			if err != nil {
 				t.Fatal(err)

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestLargeSchemasCanGrow has records whose optional fields are other records, as in a generated data model.
 func TestLargeSchemasCanGrow(t *testing.T) {
-	const count = 200
+	count := testutil.Size(60, 200)
 	model := func(widened int) *Schema {
 		var records []string
 		for i := range count {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -99,6 +101,7 @@ func TestAQuotedDecimalWithoutAPointIsRejected(t *testing.T) {
 }
 
 func TestPayloadIsBounded(t *testing.T) {
+	testutil.OnlyInFull(t, "it spends the whole budget of the search for branches")
 	s := parse(t, `{"type":"record","name":"A","fields":[{"name":"x","type":["A",{"type":"record","name":"B","fields":[{"name":"x","type":["A","B"]}]}]}]}`)
 	if _, err := s.Payload([]byte(strings.Repeat(`{"x":`, 60)+"1"+strings.Repeat("}", 60)), ""); err != errCostly {
 		t.Errorf("60 levels of unions that all may fit: %v", err)

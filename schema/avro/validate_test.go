@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-broker/gregor/schema/schemacheck"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/verdicts"
 )
 
@@ -46,7 +47,7 @@ func TestValidatorIsBounded(t *testing.T) {
 	for i := 1; i <= 40; i++ {
 		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i, doubling, i-1)
 	}
-	padding := make([]byte, 1<<20)
+	padding := make([]byte, testutil.Size(128<<10, 1<<20)) // the budget grows with the payload
 	verdicts.WantBounded(t, parse(t, doubling).Validator(), padding, schemacheck.ErrBudget)
 	verdicts.WantBounded(t, parse(t, `{"type":"array","items":"null"}`).Validator(), append(binary.AppendVarint(nil, 1<<31-1), padding...), schemacheck.ErrBudget)
 	verdicts.WantBounded(t, parse(t, chainType).Validator(), slices.Repeat([]byte{2}, 1<<20), schemacheck.ErrDepth)

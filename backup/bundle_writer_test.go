@@ -50,6 +50,7 @@ func (l *lab) megabytes(n int) {
 }
 
 func TestNoRestorePointNamesABundleWhoseUploadFailed(t *testing.T) {
+	testutil.OnlyInFull(t, "needs 40 MB of records to fill several bundles")
 	synctest.Test(t, func(t *testing.T) {
 		bucket := remote.NewFaulty(remote.NewMemory())
 		l := newLab(t, bucket)

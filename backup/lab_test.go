@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +41,8 @@ type lab struct {
 	brokers map[int32]*labBroker
 	applied *metadata.Image
 	term    *term
+	// loaded is the last result of Image, which serves until the store changes.
+	loaded atomic.Pointer[metadata.Image]
 	// deliver replaces the delivery of the coordinator's calls to broker 2, if it is not nil.
 	deliver func(message []byte, send func() []byte) ([]byte, error)
 }
@@ -123,8 +126,14 @@ func isStep(message []byte, step string) bool {
 var errDown = errors.New("the broker is down")
 
 func (l *lab) Image() *metadata.Image {
+	_, revision, err := l.store.Get(context.Background(), metadata.ClusterKey)
+	must(l.t, err)
+	if img := l.loaded.Load(); img != nil && img.Revision == revision {
+		return img
+	}
 	img, err := retry.LoadImage(context.Background(), l.store)
 	must(l.t, err)
+	l.loaded.Store(img)
 	return img
 }
 

@@ -20,7 +20,7 @@ func TestNewBrokersFillAcrossAChangeOfController(t *testing.T) {
 	inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
 		w.create("t", 12)
 		w.create(metadata.OffsetsTopic, 12)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.start(4)
 		w.start(5)
 		w.start(6)
@@ -32,7 +32,7 @@ func TestNewBrokersFillAcrossAChangeOfController(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		w.elect(101)
-		copied += w.pass(time.Hour)
+		copied += w.pass(moveTime)
 		w.expect("idle 12 12 12 12 12 12")
 		if copied != 36*gib || w.mostMoves != fewMoves {
 			t.Errorf("%d GiB were copied, up to %d at a time to one broker", copied/gib, w.mostMoves)
@@ -93,6 +93,7 @@ func TestALostBrokerIsHealed(t *testing.T) {
 
 // Without broker 2 the drain's move lacks min.insync.replicas, and can neither end nor be cancelled.
 func TestABrokerThatIsLostDuringAMoveIsHealed(t *testing.T) {
+	testutil.OnlyInFull(t, "a move stands for half a simulated hour, with reports every 2 s")
 	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("t", 1, 1, 2)
 		w.set(1, metadata.BrokerModeKey, "drain")
@@ -120,18 +121,19 @@ func TestALostLogDirectoryIsHealed(t *testing.T) {
 }
 
 func TestWhatIsNotHealed(t *testing.T) {
+	wait := testutil.Size(healTime, 2*time.Hour)
 	inWorld(t, 5, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("safe", 1, 1, 3, 4)
 		w.create("unsafe", 1, 1, 2, 3)
 		w.create("offline", 1, 1, 2)
 		w.set(1, metadata.BrokerModeKey, "maintenance")
 		w.stop(1)
-		if w.pass(2*time.Hour) > 0 {
+		if w.pass(wait) > 0 {
 			t.Error("a broker in maintenance was healed")
 		}
 		w.stop(2)
 		w.set(1, metadata.BrokerModeKey, "normal")
-		w.pass(2 * time.Hour)
+		w.pass(wait)
 		var got []string // "unsafe" has got one new replica, and with it min.insync.replicas
 		for _, o := range w.expect("idle 2 2 2 1 1").Obstacles {
 			got = append(got, o.Topic+" "+string(o.Kind))
@@ -160,7 +162,7 @@ func TestHealingEndsEarlyIfTheBrokerReturnsEarly(t *testing.T) {
 func TestARollingRestartMovesNothing(t *testing.T) {
 	inWorld(t, 6, balance.ModeFull, func(t *testing.T, w *world) {
 		w.create("t", 24)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		before := w.Image().Topic("t")
 		var copied int64
 		for id := range int32(6) {
@@ -170,7 +172,7 @@ func TestARollingRestartMovesNothing(t *testing.T) {
 			w.elect(100 + id%2)
 			copied += w.pass(10 * time.Minute)
 		}
-		if copied += w.pass(2 * time.Hour); copied > 0 {
+		if copied += w.pass(testutil.Size(healTime, 2*time.Hour)); copied > 0 {
 			t.Errorf("%d bytes were copied", copied)
 		}
 		for n, p := range w.Image().Topic("t").Partitions {
@@ -270,10 +272,10 @@ func TestWhatCancelsADrain(t *testing.T) {
 				tc.stop(w)
 				w.pass(time.Second)
 				w.expect(tc.state + " 6 7 7 1")
-				w.pass(time.Hour)
+				w.pass(moveTime)
 				w.expect(tc.state + " 6 7 6 1")
 				tc.resume(w)
-				w.pass(time.Hour)
+				w.pass(moveTime)
 				w.expect("idle 0 7 6 7")
 			})
 		})

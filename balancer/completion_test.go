@@ -34,15 +34,15 @@ func TestDefaultTopicsGrowWithTheCluster(t *testing.T) {
 	inWorld(t, 1, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.createPlaced("default", -1, nil)
 		w.createPlaced("explicit", 1, nil)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.start(2)
 		w.pass(4 * time.Minute) // less than balancer.settle.ms
 		w.expectFactor("default", 1)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectFactor("default", 2)
 		w.start(3)
 		w.start(4)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectFactor("default", 3)
 		w.expectFactor("explicit", 1)
 	})
@@ -86,7 +86,7 @@ func TestCompletionKeepsToTheDiskLimits(t *testing.T) {
 		w.createPlaced(metadata.OffsetsTopic, 1, nil)
 		w.change(func() { w.capacity[2], w.machine(2).foreign = 100*gib, 81*gib })
 		w.start(2)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectFactor("t", 1)
 		w.expectFactor(metadata.OffsetsTopic, 2) // it may pass the high mark, as a drain may
 		if s := w.status(); !slices.ContainsFunc(s.Obstacles, func(o balance.Obstacle) bool { return o.Topic == "t" && o.Kind == balance.TooLittleRoom }) {
@@ -103,7 +103,7 @@ func TestCompletionSpreadsAcrossRacks(t *testing.T) {
 				w.createPlaced("t", -1, nil)
 			}
 		}
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectFactor("t", 3)
 		for _, p := range w.Image().Topic("t").Partitions {
 			if slices.Contains(p.Replicas, 2) || !slices.Contains(p.Replicas, 5) {
@@ -137,7 +137,7 @@ func TestInternalTopicsGrowOnlyToBrokersThatServeTheSameClients(t *testing.T) {
 			w.pass(time.Minute)
 			w.alter(3, odd)
 			w.start(3)
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			want := 2
 			if strings.HasPrefix(difference, "retention.ms") {
 				want = 3
@@ -170,7 +170,7 @@ func TestMinISROfInternalTopicsFollowsTheirReplicas(t *testing.T) {
 					if w.start(int32(i + 1)); i == 0 {
 						w.createPlaced(metadata.TransactionsTopic, 1, map[string]*string{minISRKey: new("2")})
 					}
-					w.pass(time.Hour)
+					w.pass(moveTime)
 					w.expectFactor(metadata.TransactionsTopic, want.factor)
 					if got := w.Image().Topic(metadata.TransactionsTopic).Configs[minISRKey]; got != want.minISR {
 						t.Errorf("with %d brokers, min.insync.replicas is %q, want %q", i+1, got, want.minISR)

@@ -48,15 +48,15 @@ func TestOnlyDefaultsThatMatterToATopicBlockDrainsAndHealing(t *testing.T) {
 			setRetention("own")
 			w.alter(4, func(m *machine) { m.retention, m.segmentBytes = "1", "536870912" })
 			w.start(4)
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			w.expect("idle 6 6 6 0")
 			leave(w)
-			w.pass(time.Hour)
+			w.pass(healTime)
 			if o := w.expect("idle 2 6 6 4").Obstacles; len(o) != 2 || o[0].Topic != "default" || o[0].Kind != balance.Unlike {
 				t.Errorf("%+v", o)
 			}
 			setRetention("default")
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			w.expect("idle 0 6 6 6")
 		})
 	}
@@ -205,9 +205,9 @@ func TestADirectoryThatFailsOrIsCordonedMovesNoOtherReplicas(t *testing.T) {
 					w.alter(id+1, func(m *machine) { m.otherDisks = []Disk{{Capacity: 1000 * gib, Free: 1000 * gib}} })
 				}
 				w.create("t", 40)
-				w.pass(time.Hour)
+				w.pass(moveTime)
 				w.alter(4, func(m *machine) { lose(w, m) })
-				if w.pass(2*time.Hour) > 0 {
+				if w.pass(testutil.Size(restInterval+moveTime, 2*time.Hour)) > 0 {
 					t.Errorf("%+v", w.status())
 				}
 			})
@@ -254,7 +254,7 @@ func TestABrokerThatKeepsRestartingIsHealedUnlessItRecovers(t *testing.T) {
 			w.change(func() { w.size, w.frozen = 8*gib, tc.frozen }) // the move outlasts several returns
 			w.create("t", 1, 1, 2, 4)
 			copied := w.pass(time.Second)
-			for began := time.Now(); time.Since(began) < time.Hour; {
+			for began := time.Now(); time.Since(began) < testutil.Size(48*time.Minute, time.Hour); {
 				w.stop(4)
 				copied += w.pass(4 * time.Minute)
 				w.start(4)
@@ -286,7 +286,7 @@ func TestAMajorityWithAnotherFileSetsNoStandard(t *testing.T) {
 			w.restartControllers()
 			w.pass(time.Minute)
 			w.start(1)
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			if d := w.expect("idle 12 0 0 12 12").Differences; len(d) != 2 || d[0].Broker != 4 || !strings.Contains(d[0].Message, want) {
 				t.Errorf("%+v", d)
 			}
@@ -317,17 +317,17 @@ func TestALostBrokerThatMissedTheRemovalOfAListenerIsHealed(t *testing.T) {
 }
 
 func TestHealingIsUndone(t *testing.T) {
-	for _, mode := range []string{balance.ModeHeal, balance.ModeFull} {
+	for _, mode := range testutil.Size([]string{balance.ModeHeal}, []string{balance.ModeHeal, balance.ModeFull}) {
 		inWorld(t, 5, mode, func(t *testing.T, w *world) {
 			w.create("t", 1, 3, 1, 2)
 			w.stop(3)
-			w.pass(time.Hour)
+			w.pass(healTime)
 			standIn := w.replicas("t")[0]
 			w.set(int(standIn), metadata.BrokerModeKey, "drain") // its successor stands in, too
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			w.restartControllers()
 			w.start(3)
-			w.pass(time.Hour)
+			w.pass(moveTime)
 			if p := w.Image().Topic("t").Partitions[0]; !slices.Equal(p.Replicas, []int32{3, 1, 2}) || p.StandIns != nil || !p.Pinned() {
 				t.Errorf("%s: %+v", mode, p)
 			}
@@ -339,6 +339,7 @@ func TestHealingIsUndone(t *testing.T) {
 }
 
 func TestAReassignmentReplacesTheFormerPlacement(t *testing.T) {
+	testutil.OnlyInFull(t, "waits for a simulated day, with reports in each minute")
 	inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 		w.create("t", 1, 1, 2, 3)
 		w.stop(3)
@@ -465,7 +466,7 @@ func TestTheStatusOfElasticVolumes(t *testing.T) {
 // operator's topic must be where it was.
 func TestRandomIncidents(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testutil.Cases(2, 100)) {
+	for seed := range uint64(testutil.Cases(1, 100)) {
 		r := rand.New(rand.NewPCG(seed, 51))
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -487,7 +488,7 @@ func TestRandomIncidents(t *testing.T) {
 						w.start(id)
 					}
 				}
-				for range 12 {
+				for range testutil.Size(4, 12) {
 					switch id := 1 + r.Int32N(6); r.IntN(6) {
 					case 0, 1:
 						w.stop(id)
@@ -563,7 +564,7 @@ func TestOneBrokenLinkMakesNoOutage(t *testing.T) {
 }
 
 func TestNoReplicaReturnsAcrossABrokenLink(t *testing.T) {
-	for from, to := range map[int32]int32{1: 3, 3: 1} {
+	for from, to := range testutil.Size(map[int32]int32{1: 3}, map[int32]int32{1: 3, 3: 1}) {
 		inWorld(t, 4, balance.ModeHeal, func(t *testing.T, w *world) {
 			w.create("t", 1, 1, 2, 3)
 			w.alter(from, func(m *machine) { m.cannotCall = to })

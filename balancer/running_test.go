@@ -23,12 +23,12 @@ func TestMovesWithoutALeaderRestAndResume(t *testing.T) {
 		w.start(3)
 		w.create("other", 1, 3)
 		w.drain(3)
-		w.pass(time.Hour)
+		w.pass(healTime)
 		if s := w.expect("idle 4 5 0"); s.Brokers[0].MovesOut > 0 || s.Blocked != fewMoves || s.Obstacles[0].Kind != balance.NoLeader || !s.Obstacles[0].OnlyReplica {
 			t.Errorf("%+v", s)
 		}
 		w.start(1)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expect("idle 0 5 0")
 	})
 }
@@ -50,6 +50,7 @@ func TestATargetThatCopiesNothingIsReplacedSoon(t *testing.T) {
 }
 
 func TestACompleteCopyIsKeptWhileItsMoveWaitsForAnotherReplica(t *testing.T) {
+	testutil.OnlyInFull(t, "a move stands for 25 simulated minutes, with reports every 2 s")
 	inWorld(t, 4, balance.ModeOff, func(t *testing.T, w *world) {
 		w.create("t", 1, 1, 2)
 		w.drain(1)
@@ -97,7 +98,7 @@ func TestMovesYieldToAFollowerThatFallsBehind(t *testing.T) {
 					}
 				}
 				w.create("hot", 1, tc.hot...)
-				w.create("bulk", 6, 1, 3, 4)
+				w.create("bulk", testutil.Size[int32](fewMoves, 6), 1, 3, 4)
 				w.drain(3)
 				w.pass(10 * time.Second)
 				running(fewMoves)
@@ -271,7 +272,7 @@ func TestAFullBrokerIsRelievedWithoutAPause(t *testing.T) {
 
 // Whenever a disk fills during evening out, and whichever part its broker has in the moves, the disk is relieved.
 func TestAFullBrokerIsRelievedDuringMovesAndMaintenance(t *testing.T) {
-	for full := int32(1); full <= 3; full++ {
+	for full := int32(1); full <= testutil.Size[int32](1, 3); full++ {
 		for _, mode := range []string{"normal", "maintenance"} {
 			inWorld(t, 3, balance.ModeFull, func(t *testing.T, w *world) {
 				w.create("t", 2)

@@ -20,7 +20,7 @@ func withDefaultTopics(t *testing.T, brokers int, play func(*testing.T, *world))
 		w.createPlaced("t", -1, nil)
 		w.createPlaced(metadata.OffsetsTopic, int16(brokers), nil)
 		w.createPlaced(metadata.TransactionsTopic, int16(brokers), nil)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		play(t, w)
 	})
 }
@@ -90,7 +90,7 @@ func TestOnlyADrainLowersADefaultFactor(t *testing.T) {
 	withDefaultTopics(t, 3, func(t *testing.T, w *world) {
 		w.set(2, metadata.BrokerModeKey, string(metadata.ModeMaintenance))
 		w.stop(3)
-		w.pass(time.Hour)
+		w.pass(healTime)
 		w.expectDefaultFactors(3)
 
 		w.start(3)
@@ -100,7 +100,7 @@ func TestOnlyADrainLowersADefaultFactor(t *testing.T) {
 		if check := w.checkAndDrain(1); check.Possible || check.Shrinking > 0 {
 			t.Errorf("%+v", check)
 		}
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectDefaultFactors(3)
 	})
 }
@@ -112,13 +112,13 @@ func TestADrainDropsNoReplicaWhileAnotherIsOutOfSync(t *testing.T) {
 		if check := w.checkAndDrain(1); !check.Possible || check.Blocked != 18 || !strings.Contains(check.Obstacles[0].Message, "broker 3 is out of sync") {
 			t.Errorf("%+v", check)
 		}
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectDefaultFactors(3)
 		if got := w.Image().Topic(metadata.TransactionsTopic).Configs[minISRKey]; got != "2" {
 			t.Errorf("min.insync.replicas is %q", got)
 		}
 		w.start(3)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectDefaultFactors(2)
 	})
 }
@@ -133,12 +133,12 @@ func TestALeaderKeepsItsReplicaIfAnotherFailsBeforeTheHandover(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.stop(3)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		if !slices.ContainsFunc(w.Image().Topic("t").Partitions, func(p *metadata.Partition) bool { return p.Leader == 1 && !p.Reassigning() && p.MoveReason == "" }) {
 			t.Errorf("%+v", w.status())
 		}
 		w.start(3)
-		w.pass(time.Hour)
+		w.pass(moveTime)
 		w.expectDefaultFactors(2)
 	})
 }

@@ -20,12 +20,21 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/balance"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
 	gib = 1 << 30
 	// copyRate is what a new replica of the world copies in a second.
 	copyRate = 10 << 20
+)
+
+// Each simulated minute costs reports of the brokers, so `make test` waits only a little longer than necessary.
+var (
+	// moveTime is enough for balancer.settle.ms and the moves after it.
+	moveTime = testutil.Size(12*time.Minute, time.Hour)
+	// healTime is enough for balancer.heal.after.ms and the moves after it.
+	healTime = testutil.Size(38*time.Minute, time.Hour)
 )
 
 var served = []metadata.FeatureRange{{Name: metadata.ElectionFeature, Max: 1}}

@@ -22,7 +22,7 @@ func TestEverySyncEndsWithTheSourcesACLs(t *testing.T) {
 		img := imageOf(t, keyCluster, clusterRecord{Features: map[string]int16{ElectionFeature: 1}})
 		_, plans := CreateACLs(img, own)
 		img = committed(t, img, append(plans, Plan{Commit: []Change{putLink(Link{Name: "old", ID: "1", State: LinkShadow}, 0)}})...)
-		for round := range 100 {
+		for round := range testutil.Size(25, 100) {
 			source := slices.DeleteFunc(slices.Clone(all), func(ACL) bool { return random.IntN(2) == 0 })
 			outcome, plans := SyncAccess(img, "1", SourceAccess{ACLs: source})
 			if outcome.Err != nil {

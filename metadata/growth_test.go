@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // allocated is how many bytes f allocates.
@@ -79,7 +81,7 @@ func mustLoad(t *testing.T, kvs []KV) *Image {
 
 // TestMetadataCostIsLinear: ten times the objects cost about ten times as much to load, and hardly more to change one.
 func TestMetadataCostIsLinear(t *testing.T) {
-	const n = 500
+	n := testutil.Size(200, 500)
 	for name, kind := range metadataKinds {
 		var load, change [2]float64
 		for i, count := range []int{n, 10 * n} {

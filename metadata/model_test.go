@@ -99,7 +99,8 @@ func TestModel(t *testing.T) {
 		{name: "durable-move", replicas: r1, moved: []int32{2}, records: 2, syncs: true, may: mayKill | mayCutPower},
 	}
 	if !testutil.Full() && !*largeModel {
-		scenarios = slices.DeleteFunc(scenarios, func(sc scenario) bool { return len(sc.replicas) > 2 || sc.may&mayCutPower != 0 && !sc.syncs })
+		quick := []string{"stall", "move", "expiry", "degraded", "durable", "acks-one"}
+		scenarios = slices.DeleteFunc(scenarios, func(sc scenario) bool { return !slices.Contains(quick, sc.name) })
 	}
 	if *largeModel {
 		const all = mayFail &^ mayExpire
@@ -125,6 +126,9 @@ func TestModel(t *testing.T) {
 		for _, minISR := range []int{1, 2} {
 			if minISR == 2 && sc.may&mayChangeMinISR != 0 {
 				continue // the search reaches both values
+			}
+			if minISR == 2 && sc.may&(mayCutPower|mayExpire) != 0 && !testutil.Full() && !*largeModel {
+				continue // the largest of the quick searches
 			}
 			one := sc
 			one.name, one.minISR = fmt.Sprint(sc.name, "-min", minISR), minISR
@@ -155,6 +159,9 @@ func TestModelWithout(t *testing.T) {
 		{name: "drain", without: mutation{drain: true}, minISR: 1, moved: []int32{2, 3}, want: "acks=1"},
 		{name: "drain-for-maintenance", without: mutation{drain: true}, minISR: 1, may: mayDegrade, want: "acks=1"},
 	} {
+		if sc.crashes > 1 && !testutil.Full() {
+			continue // the largest searches
+		}
 		sc.replicas, sc.records = r3, 2
 		if sc.without.lastEpoch {
 			sc.replicas, sc.records = r2, 3

@@ -23,7 +23,7 @@ import (
 // With even seeds nothing is lost, and no replica may start over.
 func TestCompactedReplicasAgree(t *testing.T) {
 	first := testutil.Seed(t)
-	for seed := first; seed < first+testutil.Size[uint64](6, 64); seed++ {
+	for seed := first; seed < first+testutil.Size[uint64](2, 64); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withReplicasInEpoch(t, 0, func(a, b, c *compactedReplica) {
 				h := &randomHistory{t: a.t, rng: rand.New(rand.NewPCG(seed, 0)), replicas: []*compactedReplica{a, b, c}, leader: a, isRough: seed%2 == 1}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/internal/backoff"
 	"github.com/gregor-broker/gregor/protocol"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -245,7 +246,7 @@ func TestFetchersStayWhileTheirLoadIsConsiderable(t *testing.T) {
 		fs, _ := followDistantLeader(t, l, 0)
 		before := fetchersAfter(fs, 5*loadWindow)
 		l.set(func() { l.batchBytes = distantPartitionBytes / 3 })
-		for range 3 * quietTime / loadWindow {
+		for range testutil.Size(quietTime+10*loadWindow, 3*quietTime) / loadWindow {
 			if running := fetchersAfter(fs, loadWindow); running != before {
 				t.Fatalf("%d of %d fetchers are left", running, before)
 			}
@@ -301,6 +302,9 @@ func TestAPartitionThatFillsTheResponsesGetsLargerResponses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if tc.batchBytes == usual/2 && tc.want == usual {
+				testutil.OnlyInFull(t, "copies dozens of megabytes only to see that a limit holds")
+			}
 			synctest.Test(t, func(t *testing.T) {
 				l := &distantLeader{busy: 1, batchBytes: tc.batchBytes, isAhead: true}
 				fs, _ := followWithSettings(t, l, tc.memoryLimit, tc.settings...)

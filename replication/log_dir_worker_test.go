@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // hang makes operations of a kind below a directory hang, on files that end so, until
@@ -471,7 +472,7 @@ func TestLookPastHungWrite(t *testing.T) {
 // metadata says, and all is in the end; nothing is told in a wrong order, and a start
 // finds just the logs that there should be.
 func TestLanes(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
+	seeds := testutil.Size([]uint64{1, 2}, []uint64{1, 2, 3, 4, 5, 6, 7, 8})
 	if s := os.Getenv("SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil {

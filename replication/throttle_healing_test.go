@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/internal/histogram"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // healingBroker copies responses of 1 MB as fast as its throttle and its hardware allow. Its producers' requests take 2 ms, and 20 ms
@@ -97,7 +98,7 @@ func TestHealingUsesTheRoomThatProducersLeave(t *testing.T) {
 		"the operator has set a rate": {broker: healingBroker{hardware: 1e9}, isSet: true, heal: true, least: 39e6, most: 41e6},
 		"a move that does not heal":   {broker: healingBroker{hardware: 1e9}, least: 39e6, most: 41e6},
 	} {
-		const lasts = 10 * time.Minute
+		lasts := testutil.Size(5*time.Minute, 10*time.Minute)
 		b := tc.broker.start(!tc.isSet)
 		if rate := b.copyFor(lasts, tc.heal)[0]; rate < tc.least || rate > tc.most {
 			t.Errorf("%s: %d MB/s", name, rate/1e6)
@@ -120,7 +121,7 @@ func TestHealingSlowsDownWhenProducersArrive(t *testing.T) {
 
 func TestOtherMovesKeepTheirRateBesideHealing(t *testing.T) {
 	b := (&healingBroker{hardware: 1e9}).start(true)
-	if rates := b.copyFor(10*time.Minute, false, true); rates[0] < 10e6 || rates[0] > 41e6 || rates[1] < 900e6 {
+	if rates := b.copyFor(testutil.Size(4*time.Minute, 10*time.Minute), false, true); rates[0] < 10e6 || rates[0] > 41e6 || rates[1] < 900e6 {
 		t.Errorf("the other move got %d MB/s, and healing %d MB/s", rates[0]/1e6, rates[1]/1e6)
 	}
 }

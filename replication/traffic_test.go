@@ -197,7 +197,7 @@ func TestTrafficUnderChangesOfLeadership(t *testing.T) {
 			}
 		})
 	}
-	for epoch := int32(2); epoch < 60; epoch++ {
+	for epoch := int32(2); epoch < testutil.Size[int32](6, 60); epoch++ {
 		mustAssign(t, p, 1+epoch%2, epoch, 1, 2)
 		if epoch%2 == 0 { // leads, alone in sync
 			if _, err := p.assign(assignment{leader: 1, leaderEpoch: epoch, partitionEpoch: epoch, replicas: []int32{1}, isr: []int32{1}}); err != nil {

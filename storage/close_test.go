@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // busyDisk takes a while for each fsync, in which it takes others.
@@ -53,6 +54,7 @@ func (f busyFile) Sync() error {
 // and marked them clean within seconds, though each fsync takes long: what kills a
 // process that is slow to end waits no longer.
 func TestCloseOnABusyDisk(t *testing.T) {
+	testutil.OnlyInFull(t, "creates, closes and opens 1,200 logs")
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		m, err := openStopped(Options{FS: busyDisk{mem, 20 * time.Millisecond}, Dirs: []string{"a", "b"}, NodeID: 1, BrokerEpoch: 7})

@@ -116,7 +116,7 @@ func TestCompactionFaults(t *testing.T) {
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			failed, offline := 0, 0
-			for n := 0; ; n += fewer {
+			for n := 0; ; n += faultStride() {
 				fired, off, err := cleanWithFault(3, n, fault)
 				if err != nil {
 					t.Fatalf("operation %d: %v", n, err)
@@ -130,7 +130,7 @@ func TestCompactionFaults(t *testing.T) {
 				}
 			}
 			t.Logf("%d operations failed, %d took the directory offline", failed, offline)
-			if failed < 10/fewer {
+			if failed < max(1, 10/faultStride()) {
 				t.Errorf("only %d operations failed", failed)
 			}
 		})

@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/index"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func compactConfig(segmentBytes int64) LogConfig {
@@ -72,7 +73,7 @@ func offsetCommit(group string, partition int32, offset int64) (key, value []byt
 func TestCompactionOfCommits(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := openCompact(t, fs, "/data", compactConfig(1<<20), CleanerConfig{})
-	const commits = 50_000
+	commits := testutil.Size(15_000, 50_000)
 	for i := range commits {
 		key, value := offsetCommit(fmt.Sprint("group-", i%3), int32(i%2), int64(i))
 		appendKeyed(t, l, key, value)
@@ -83,7 +84,7 @@ func TestCompactionOfCommits(t *testing.T) {
 		t.Fatalf("%d logs cleaned", n)
 	}
 	active := l.active.size.Load()
-	if rest := l.Size() - active; rest > 2000 || before < 5<<20 {
+	if rest := l.Size() - active; rest > 2000 || before < testutil.Size[int64](1<<20, 5<<20) {
 		t.Errorf("%d bytes, of %d, are left below the active segment", rest, before)
 	}
 	got, err := readCommitted(l, 1<<20)
@@ -150,12 +151,13 @@ func TestReadsDuringCompaction(t *testing.T) {
 		Threads: 2, Backoff: time.Millisecond, DedupeBufferBytes: 100 * cleaner.BytesPerKey, IOBufferBytes: 4096,
 	})
 	m.Start()
+	records := testutil.Size[int64](1000, 6000)
 	var wg sync.WaitGroup
 	var stop atomic.Bool
 	for range 2 {
 		wg.Go(func() {
 			for !stop.Load() {
-				first := min(l.HighWatermark(), 6000) // the keys up to there take turns
+				first := min(l.HighWatermark(), records) // the keys up to there take turns
 				got, err := readCommitted(l, 3000)
 				if err != nil {
 					t.Error(err)
@@ -179,7 +181,7 @@ func TestReadsDuringCompaction(t *testing.T) {
 			}
 		})
 	}
-	for i := int64(0); i < 6000; i++ {
+	for i := range records {
 		value := append([]byte(fmt.Sprint("value ", i, " ")), bytes.Repeat([]byte{'x'}, 50)...)
 		appendKeyed(t, l, []byte(strconv.FormatInt(i%20, 10)), value)
 	}

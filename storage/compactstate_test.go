@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/cleaner"
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // onlyReplica is a leader without followers.
@@ -102,18 +103,25 @@ func (r *rulesRig) wantState(want agreed.State) {
 // picturesDuring returns what a kill and a power cut leave before each file operation of a function, and after the last one.
 func (r *rulesRig) picturesDuring(operation func()) (pictures []*vfs.Mem) {
 	var mu sync.Mutex
+	ops, step := 0, testutil.Size(3, 1)
+	takeNow := func() { pictures = append(pictures, r.mem.KillClone(), r.mem.CrashClone(uint64(len(pictures)))) }
 	take := func(op vfs.Op) *vfs.Fault {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Kind != vfs.OpRead {
-			pictures = append(pictures, r.mem.KillClone(), r.mem.CrashClone(uint64(len(pictures))))
+		if op.Kind == vfs.OpRead {
+			return nil
+		}
+		if ops++; (ops-1)%step == 0 {
+			takeNow()
 		}
 		return nil
 	}
 	r.faulty.SetRule(take)
 	operation()
 	r.faulty.SetRule(nil)
-	take(vfs.Op{Kind: vfs.OpWrite})
+	mu.Lock()
+	defer mu.Unlock()
+	takeNow()
 	return pictures
 }
 

@@ -106,7 +106,7 @@ func TestSplitSurvivesPowerCuts(t *testing.T) {
 	faulty.SetRule(cutBeforeChanges(mem, func() { kills = append(kills, mem.KillClone()) }))
 	r.m.Clean(r.now)
 	faulty.SetRule(nil)
-	step := testutil.Size(5, 1)
+	step := testutil.Size(15, 1)
 	for i := 0; i < len(kills); i += step {
 		killed := kills[i]
 		rule := cutBeforeChanges(killed, func() {})
@@ -121,15 +121,15 @@ func TestSplitSurvivesPowerCuts(t *testing.T) {
 		}
 		starting.SetRule(nil)
 	}
-	for i, cut := range cuts {
-		if err := r.checkStart(cut); err != nil {
+	for i := 0; i < len(cuts); i += testutil.Size(3, 1) {
+		if err := r.checkStart(cuts[i]); err != nil {
 			t.Fatalf("power cut %d of %d: %v", i, len(cuts), err)
 		}
 	}
 }
 
 func TestSplitSurvivesFailedOperations(t *testing.T) {
-	for n, fired := 0, true; fired; n++ {
+	for n, fired := 0, true; fired; n += testutil.Size(3, 1) {
 		r, mem, faulty := outgrownLog(t)
 		rule := vfs.FailNth(n, vfs.Fault{Err: syscall.ENOSPC}, vfs.OpCreate, vfs.OpRename, vfs.OpSyncDir)
 		fired = false

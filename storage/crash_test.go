@@ -547,10 +547,10 @@ func spoilFile(fs *vfs.Mem, name, how string, rng *rand.Rand) {
 }
 
 // seedCount is how many of its seeds a simulation tries; `make test` tries an eighth.
-func seedCount(all int) uint64 { return uint64(max(1, min(all/fewer, testutil.Cases(all/8, all)))) }
+func seedCount(all int) uint64 { return uint64(max(1, min(all/fewer, testutil.Cases(all/50, all)))) }
 
 // faultStride is the distance between the operations that a test makes fail. In `make test-full`, every operation fails once.
-func faultStride() int { return max(fewer, testutil.Size(3, 1)) }
+func faultStride() int { return max(fewer, testutil.Size(10, 1)) }
 
 func TestPowerCutLeavesPrunedRecordsOrTheirReplacements(t *testing.T) {
 	for seed := range uint64(20) {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // fewFiles has only so many files open at a time, as a process has descriptors.
@@ -62,7 +63,8 @@ func (f *countedFile) Close() error {
 // TestFewDescriptors: a broker that was killed starts with far fewer descriptors than it has logs and segments, makes durable
 // what it found, stops in order, and starts again from the marker.
 func TestFewDescriptors(t *testing.T) {
-	const logs, limit = 600, 150
+	const limit = 150
+	logs := testutil.Size[int32](200, 600)
 	cfg := logconfig.Default()
 	cfg.SegmentBytes = 2000
 	disk := &fewFiles{FS: vfs.NewMem()}
@@ -76,7 +78,7 @@ func TestFewDescriptors(t *testing.T) {
 		return m
 	}
 	m := open(disk)
-	for i := range int32(logs) {
+	for i := range logs {
 		l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: i}, TopicID{1}, cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -105,7 +107,7 @@ func TestFewDescriptors(t *testing.T) {
 				t.Fatal(d.Err)
 			}
 		}
-		for i := range int32(logs) {
+		for i := range logs {
 			l := again.Log(TopicPartition{Topic: "t", Partition: i})
 			if l == nil || l.LogEndOffset() != 3*int64(1+i%4) {
 				t.Fatalf("log %d after the kill: %+v", i, l)
@@ -180,7 +182,7 @@ func TestMomentWithoutDescriptors(t *testing.T) {
 		"stop": {nil, func(m *Manager, _ *Log) error { return m.Close(t.Context()) }, 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for n := 0; momentWithoutDescriptors(t, n, c.change, c.do, c.end); n++ {
+			for n := 0; momentWithoutDescriptors(t, n, c.change, c.do, c.end); n += testutil.Size(3, 1) {
 			}
 		})
 	}

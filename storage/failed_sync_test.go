@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Each fsync of a log's life fails in turn, and leaves its pages in the cache only. The operator restarts the broker, but not the
@@ -20,7 +21,7 @@ import (
 func TestRecoveryAfterAFailedSyncDoesNotTrustTheCache(t *testing.T) {
 	for _, like := range vfs.Losses {
 		n := 0
-		for ; ; n++ {
+		for ; ; n += testutil.Size(4, 1) {
 			failed, err := restartAfterFailedSync(n, like)
 			if err != nil {
 				t.Errorf("%v, fsync %d, of %s: %v", like, n, failed, err)

@@ -179,10 +179,14 @@ var kafkaHabits = []habit{
 // TestHabitsOfKafka: what was done to the files of a broker that was stopped, or killed, costs no record that is still there,
 // and a broker that has less says so.
 func TestHabitsOfKafka(t *testing.T) {
+	cases, step := 0, testutil.Size(7, 1)
 	for _, c := range kafkaHabits {
 		for _, compacted := range testutil.Size([]bool{true}, []bool{false, true}) {
 			for _, killed := range []bool{false, true} {
 				if killed && c.clean {
+					continue
+				}
+				if cases++; cases%step != 0 {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s, compacted %v, killed %v", c.name, compacted, killed), func(t *testing.T) {

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // Recovery does not read the segments below the recovery point, so a power cut must leave each of their index files whole or missing.
 func TestAPowerCutTearsNoRebuiltIndex(t *testing.T) {
 	cuts := 0
-	for seed := range uint64(3) {
+	for seed := range testutil.Size[uint64](1, 3) {
 		r, disk := newRig(seed), vfs.NewMem()
 		r.cfg.RetentionBytes = -1
 		must(t, r.open(disk))

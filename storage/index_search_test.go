@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // The damage comes while the broker runs, so no check at a start or at the first use can have seen it.
@@ -23,7 +24,7 @@ func TestDamagedIndexGivesNoWrongRecord(t *testing.T) {
 			for i, which := range []string{"sealed", "active"} {
 				t.Run(fmt.Sprint(how, " ", which, suffix), func(t *testing.T) {
 					rebuilds := int32(0)
-					for seed := range uint64(20) {
+					for seed := range testutil.Size[uint64](8, 20) {
 						r, disk := newRig(seed), vfs.NewMem()
 						r.cfg.SegmentBytes, r.cfg.RetentionBytes = 8000, -1
 						must(t, r.open(disk))

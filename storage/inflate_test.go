@@ -38,7 +38,7 @@ func configuredLog(t *testing.T, cfg LogConfig) *Log {
 // TestManyRecordsInFewBytes appends batches that are small on the wire and hold very many records: what the broker takes
 // for them goes with the bytes they decompress to, not with a multiple for each record.
 func TestManyRecordsInFewBytes(t *testing.T) {
-	const n = 1_000_000 / fewer
+	n := min(testutil.Size(200_000, 1_000_000), 1_000_000/fewer)
 	size := int64(n * 10)
 	for name, tc := range map[string]struct {
 		cfg  func(*LogConfig)
@@ -75,8 +75,8 @@ func TestManyRecordsInFewBytes(t *testing.T) {
 
 // TestManyHeadersInFewBytes: a header takes two bytes in a record, and 48 as a protocol.RecordHeader.
 func TestManyHeadersInFewBytes(t *testing.T) {
-	const headers = 1_000_000 / fewer
-	const size = 2 * headers
+	headers := min(testutil.Size(200_000, 1_000_000), 1_000_000/fewer)
+	size := int64(2 * headers)
 	cfg := compactConfig(1 << 20)
 	cfg.Compression = "lz4"
 	m, l := openCompact(t, vfs.NewMem(), "/data", cfg, CleanerConfig{})

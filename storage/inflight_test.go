@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestSlicesOutliveTheirLog holds slices over everything that may happen to their segment: their bytes stay.
@@ -91,7 +92,9 @@ func TestSlicesOutliveTheirLog(t *testing.T) {
 // TestConcurrentUse has appenders, readers, retention, truncation of another log and flushes at once. Readers check that
 // what they get is whole and in order. It is for the race detector.
 func TestConcurrentUse(t *testing.T) {
+	each := testutil.Size(100, 700)
 	m, err := Open(Options{
+		FS:         testutil.Size[vfs.FS](vfs.Volatile{FS: vfs.OS{}}, vfs.OS{}), // the readers spin while an fsync lasts
 		thresholds: tinyThresholds(1),
 		Dirs:       []string{t.TempDir()}, NodeID: 1, FlushCheckInterval: time.Millisecond, RetentionCheckInterval: 2 * time.Millisecond,
 		HighWatermarkInterval: 3 * time.Millisecond, RecoveryCheckpointInterval: 5 * time.Millisecond,
@@ -101,12 +104,13 @@ func TestConcurrentUse(t *testing.T) {
 	}
 	m.Start()
 	cfg := logconfig.Default()
-	cfg.SegmentBytes, cfg.RetentionBytes, cfg.FileDeleteDelayMs, cfg.FlushMs = 20_000, 100_000, 1, 1
+	cfg.SegmentBytes = testutil.Size[int64](3000, 20_000)
+	cfg.RetentionBytes, cfg.FileDeleteDelayMs, cfg.FlushMs = 5*cfg.SegmentBytes, 1, 1
 	l, err := m.CreateLog(TopicPartition{Topic: "t", Partition: 0}, TopicID{1}, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const appenders, each = 3, 700
+	const appenders = 3
 	var wg, readers sync.WaitGroup
 	var done atomic.Bool
 	for a := range appenders {
@@ -169,7 +173,7 @@ func TestConcurrentUse(t *testing.T) {
 	wg.Wait()
 	done.Store(true)
 	readers.Wait()
-	if end := l.LogEndOffset(); end != appenders*each*3 {
+	if end := l.LogEndOffset(); end != int64(appenders*each*3) {
 		t.Errorf("log ends at %d", end)
 	}
 	if err := m.Close(t.Context()); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestRollMakesNoSyncWaitForAFlush(t *testing.T) {
@@ -164,6 +165,7 @@ func liveHeap() uint64 {
 }
 
 func TestReplayKeepsNoRecordsInMemory(t *testing.T) {
+	testutil.OnlyInFull(t, "writes and replays a journal of 40 MiB")
 	const rounds = 400
 	dir := t.TempDir()
 	opts := Options{FS: vfs.Volatile{FS: vfs.OS{}}, Dirs: []string{dir}, NodeID: 1}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // committedRig has a log of several segments whose records are all committed.
@@ -72,7 +73,7 @@ func TestRaisingTheLogStartIsOneWriteAndNoFsync(t *testing.T) {
 
 func TestShortWriteOfANoteLeavesTheOldOrTheRequestedLogStart(t *testing.T) {
 	const requested, withChecksum = 5, 40
-	for written := range format.StartSlotSize {
+	for written := 0; written < format.StartSlotSize; written += testutil.Size(5, 1) {
 		r := committedRig(t)
 		must(t, r.l.SetLogStartOffset(2))
 		must(t, r.m.CheckpointLogStarts())

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/logfile"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // A follower must copy a damaged batch again if recovery reads that batch. No start looks for damage after a clean shutdown or below
@@ -134,8 +135,8 @@ func TestInterruptedRecoveryLeavesNoGap(t *testing.T) {
 		killed = append(killed, disk.KillClone())
 		return nil
 	})))
-	for op, disk := range killed {
-		must(t, r.open(disk))
+	for op := 0; op < len(killed); op += testutil.Size(5, 1) {
+		must(t, r.open(killed[op]))
 		if end := r.l.LogEndOffset(); end != damaged.base {
 			t.Fatalf("after a kill at operation %d, the log ends at %d, want %d", op, end, damaged.base)
 		}

@@ -29,7 +29,7 @@ func (v *smallVolume) endTransaction() error {
 
 // TestFullDirectoryCanAlwaysBeFreed lets groups commit and transactions end on a full volume, before and after the operator acts.
 func TestFullDirectoryCanAlwaysBeFreed(t *testing.T) {
-	for seed := range uint64(testutil.Cases(16, 300)) {
+	for seed := range uint64(testutil.Cases(4, 300)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { freeFullDirectory(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestEverythingAtOnce has writers, retention, DeleteRecords, cleans, truncations of what was not committed and flushes work on one
@@ -61,7 +62,7 @@ func everythingAtOnce(t *testing.T, seed uint64) {
 	led := &ledger{records: map[int64]written{}}
 	led.now.Store(stoppedClock().UnixMilli())
 	mem := vfs.NewMem()
-	for life := range 5 {
+	for life := range testutil.Size(2, 5) {
 		disk := vfs.NewFaulty(mem, nil)
 		m, err := openStopped(Options{FS: disk, Dirs: []string{"d"}, NodeID: 1, Defaults: cfg, Now: led.time, thresholds: tinyThresholds(1)})
 		if err != nil {

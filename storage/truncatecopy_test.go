@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // committedLog has the offsets 0 to 19 in segments of three batches. Those below 15 are committed.
@@ -140,7 +141,7 @@ func TestPowerCutDuringATruncationLosesNoCommittedRecord(t *testing.T) {
 		_, l := committedLog(t, disk)
 		var crashes []*vfs.Mem
 		disk.SetRule(func(op vfs.Op) *vfs.Fault {
-			for seed := range uint64(3) {
+			for seed := range testutil.Size[uint64](1, 3) {
 				crashes = append(crashes, mem.CrashClone(uint64(op.Index)*3+seed))
 			}
 			return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/storage/format"
 	"github.com/gregor-broker/gregor/storage/logconfig"
 	"github.com/gregor-broker/gregor/storage/vfs"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // kill ends the manager without a shutdown.
@@ -84,7 +85,7 @@ func describeLog(t *testing.T, l *Log) string {
 
 // TestRunsWithoutTheLinkedDiskChangeNothing tries all ways in which the run with the disk, and two runs without it, can end.
 func TestRunsWithoutTheLinkedDiskChangeNothing(t *testing.T) {
-	for n := range 32 {
+	for n := 0; n < 32; n += testutil.Size(5, 1) {
 		bit := func(i int) bool { return n>>i&1 == 1 }
 		top, lostEnd, kills := bit(0), bit(1), []bool{bit(2), bit(3), bit(4)}
 		if lostEnd && !kills[0] {

@@ -47,11 +47,8 @@ func TestModel(t *testing.T) {
 	)
 	scenarios := []scenario{
 		{name: "calm", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, may: calm},
-		{name: "calm", replicas: 2, writes: twoKeys, offsets: 3, epochs: 1, may: mayElect},
 		{name: "calm-transactions", replicas: 2, writes: transactions, offsets: 3, epochs: 1, may: calm},
-		{name: "calm-epochs", replicas: 3, writes: onlyPuts, offsets: 2, epochs: 3, may: mayElect | mayUseEpochZero},
 		{name: "late", replicas: 2, writes: oneKey, offsets: 2, epochs: 1, may: late | calm},
-		{name: "rough", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, uncleanElections: 1, may: rough},
 		{name: "rough-transactions", replicas: 2, writes: transactions, offsets: 3, epochs: 1, may: rough},
 		{name: "loss", replicas: 2, writes: allBatches, offsets: 2, epochs: 1, uncleanElections: 1, may: rough | mayLose},
 		{name: "lost-state", replicas: 2, writes: allBatches, offsets: 2, epochs: 1, may: mayElect | mayLoseState},
@@ -59,6 +56,9 @@ func TestModel(t *testing.T) {
 	}
 	if testutil.Full() || *largeModel {
 		scenarios = append(scenarios, []scenario{
+			{name: "calm", replicas: 2, writes: twoKeys, offsets: 3, epochs: 1, may: mayElect},
+			{name: "calm-epochs", replicas: 3, writes: onlyPuts, offsets: 2, epochs: 3, may: mayElect | mayUseEpochZero},
+			{name: "rough", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, uncleanElections: 1, may: rough},
 			{name: "calm", replicas: 3, writes: oneKey, offsets: 3, epochs: 1, may: calm},
 			{name: "calm-transactions", replicas: 3, writes: transactions, offsets: 3, epochs: 1, may: mayElect},
 			{name: "in-flight", replicas: 3, writes: oneKey, offsets: 2, epochs: 1, may: mayElect | mayDelay},

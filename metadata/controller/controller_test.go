@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -157,7 +158,7 @@ func TestProducerIDBlocks(t *testing.T) {
 // its keeping alive, which closing causes, is not the loss of a session.
 func TestCloseGivesUpTheSession(t *testing.T) {
 	store := memstore.New()
-	for i := range int32(300) {
+	for i := range testutil.Size[int32](60, 300) {
 		c, err := New(Options{Store: store, NodeID: i})
 		if err != nil {
 			t.Fatal(err)

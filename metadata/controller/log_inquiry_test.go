@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // aloneInSync has a leader propose to be the only one in sync.
@@ -160,7 +161,7 @@ func TestNothingFailedNothingLost(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(testutil.Size(2*defaultRecoveryTimeout, time.Hour))
 		for i, b := range brokers {
 			run(int32(i+1), b.BrokerEpoch())
 			time.Sleep(3 * time.Second)
@@ -190,7 +191,7 @@ func TestLogEndsAreAskedInParts(t *testing.T) {
 		return second.Answer(ctx, message), nil
 	}})
 	var asked []metadata.PartitionID
-	for n := range int32(20_500) {
+	for n := range testutil.Size[int32](6500, 20_500) {
 		asked = append(asked, metadata.PartitionID{Topic: newID(), Partition: n})
 	}
 	ends, err := asking.logEndsOf(testContext(t), 2, asked)

@@ -471,7 +471,7 @@ func (l *losses) step() {
 // Once all lost objects are back, all records can be read, erased records leave the bucket, and the key counts its bytes.
 func TestRandomLossesRepairsAndErasures(t *testing.T) {
 	seeds := []uint64{357, 658} // overlapping objects have erased records; a replaced object lists deleted objects
-	for seed := range uint64(testutil.Cases(10, 300)) {
+	for seed := range uint64(testutil.Cases(1, 300)) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {

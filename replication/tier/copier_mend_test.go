@@ -77,7 +77,7 @@ func offsetsFrom(from, to int64) (offsets []int64) {
 }
 
 func TestALossCostsOnlyTheRecordsThatTheDiskLacks(t *testing.T) {
-	for seed := range uint64(testutil.Cases(20, 500)) {
+	for seed := range uint64(testutil.Cases(5, 500)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		withCopier(t, "", fmt.Sprint(tieredTopic, "local.retention.bytes=", 1+r.IntN(40_000)), func(t *testing.T, l *copyLab) {
 			for range 4 {

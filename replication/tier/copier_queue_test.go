@@ -127,8 +127,9 @@ func TestUploadsThatHangTakeNoBudget(t *testing.T) {
 }
 
 func TestOnlyAFailureOfTheWholeBucketPausesOtherPartitions(t *testing.T) {
+	partitions := testutil.Size(30, 100)
 	withCopier(t, "", tieredTopic, func(t *testing.T, l *copyLab) {
-		produceQuietly := l.addQuietTopic(100)
+		produceQuietly := l.addQuietTopic(partitions)
 		l.store.SetRule(func(c remote.Call) remote.Fault {
 			if strings.Contains(c.Name, metadata.FormatID(quietTopic)) {
 				return remote.Unavailable
@@ -148,7 +149,7 @@ func TestOnlyAFailureOfTheWholeBucketPausesOtherPartitions(t *testing.T) {
 			t.Errorf("%d attempts in three minutes of an outage", l.copier.Stats().All.Errors-before)
 		}
 		l.store.Fail(remote.NoFault)
-		if l.wait(recovery); l.quietObjects() != 100 {
+		if l.wait(recovery); l.quietObjects() != partitions {
 			t.Errorf("%d partitions were copied after the outage", l.quietObjects())
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/protocol"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const compactedTopic = "cleanup.policy=compact min.cleanable.dirty.ratio=0.01 delete.retention.ms=1000"
@@ -158,6 +159,7 @@ func TestAGapAboveTheCopyBeginsANewSeries(t *testing.T) {
 }
 
 func TestASeriesGetsTheTombstonesOfItsRecords(t *testing.T) {
+	testutil.OnlyInFull(t, "keeps 64 segments for a simulated hour")
 	withCopier(t, backupOn, compactedTopic, func(t *testing.T, l *copyLab) {
 		// The first object has 64 segments, and the second one fails for longer than the cleaner waits.
 		l.store.SetRule(func(c remote.Call) remote.Fault {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-broker/gregor/replication"
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
@@ -44,7 +45,7 @@ func TestLostObjectCostsOnlyItsOwnRecords(t *testing.T) {
 	var log bytes.Buffer
 	withColdLog(t, tiertest.Options{Log: &log}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
 		names := offloadPairs(b, p, objects)
-		for _, lost := range []int64{objects - 1, object.GroupSize - 1, object.GroupSize, 100, 0} {
+		for _, lost := range testutil.Size([]int64{object.GroupSize - 1, 0}, []int64{objects - 1, object.GroupSize - 1, object.GroupSize, 100, 0}) {
 			content, err := remote.ReadAll(t.Context(), b.Objects, names[lost], 1<<20)
 			if err != nil {
 				t.Fatal(err)

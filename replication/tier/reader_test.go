@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/replication/tier/object"
 	"github.com/gregor-broker/gregor/storage"
 	"github.com/gregor-broker/gregor/storage/remote"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 	"github.com/gregor-broker/gregor/tests/kit/tiertest"
 )
 
@@ -299,6 +300,7 @@ func TestRequestsToTheFirstColdRecord(t *testing.T) {
 }
 
 func TestReadAhead(t *testing.T) {
+	testutil.OnlyInFull(t, "writes, uploads and reads 42 chunks of full size")
 	withColdLog(t, tiertest.Options{}, func(t *testing.T, b *tiertest.Broker, p *tiertest.Partition) {
 		const chunks = 40
 		p.Fill(chunks+2, chunkRecord)
@@ -402,7 +404,7 @@ func TestClientsThatDoNotReadStopNobody(t *testing.T) {
 			defer time.AfterFunc(time.Hour, unsent.Release).Stop()
 		}
 		began := time.Now()
-		for offset := range int64(5) {
+		for offset := range testutil.Size[int64](3, 5) {
 			consumeRange(t, p, offset, offset+1, 1<<20)
 			if stats := b.Reader.Stats(nil); time.Since(began) > 20*time.Second || stats.CacheBytes > limit+object.ChunkBytes {
 				t.Fatalf("at offset %d, after %v: %+v", offset, time.Since(began), stats)

@@ -107,7 +107,8 @@ func TestDecompressionFitsTheMemory(t *testing.T) {
 
 // TestWaitingBatchesHoldNoMemory: many producers send a batch of 1 KB that has to wait for its turn.
 func TestWaitingBatchesHoldNoMemory(t *testing.T) {
-	const memory, producers = 128 << 20, 12
+	const memory = 128 << 20
+	producers := testutil.Size(3, 12)
 	heap := func() int64 {
 		var stats runtime.MemStats
 		runtime.GC()
@@ -168,6 +169,9 @@ func TestStreamedBatchNeedsNoMemory(t *testing.T) {
 		size     int
 		rejected string
 	}{{false, 100 << 20, ""}, {false, 300 << 20, "256 MB"}, {true, 30 << 20, "16 MB"}} {
+		if tc.size > 256<<20 && !testutil.Full() {
+			continue // decompresses 256 MB
+		}
 		cfg := logconfig.Default()
 		cfg.Validation, cfg.Compact = logconfig.Strict, tc.compact
 		in := inflate.New(memory)

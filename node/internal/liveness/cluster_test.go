@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
 	"github.com/gregor-broker/gregor/metadata/memstore"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 const (
@@ -26,12 +28,20 @@ const (
 	offBeat = 7 * ms
 )
 
+// These spans outlast a session and the first hold of a mark. `make test` keeps them short, because each heartbeat costs time.
+var (
+	beyondSession = testutil.Size(session+time.Second, 2*session)
+	beyondHold    = testutil.Size(firstHold+5*time.Second, 2*firstHold)
+)
+
 // cluster is real controllers and monitors in simulated time, with a network and a store that a test can break.
 // Node 1 is the first controller. Sessions never expire by themselves.
 type cluster struct {
 	t     *testing.T
 	store *memstore.Store
 	wg    sync.WaitGroup
+	// loaded is the last result of image, which serves until the store changes.
+	loaded atomic.Pointer[metadata.Image]
 
 	mu      sync.Mutex
 	nodes   map[int32]*testNode
@@ -281,10 +291,14 @@ func (c *cluster) image() *metadata.Image {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	if img := c.loaded.Load(); img != nil && img.Revision == revision {
+		return img
+	}
 	img, err := metadata.FromKVs(kvs, revision)
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.loaded.Store(img)
 	return img
 }
 

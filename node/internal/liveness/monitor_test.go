@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-broker/gregor/internal/rpc"
 	"github.com/gregor-broker/gregor/metadata"
 	"github.com/gregor-broker/gregor/metadata/controller"
+	"github.com/gregor-broker/gregor/tests/kit/testutil"
 )
 
 // TestLostBroker: a silent broker is replaced after a second, has stopped trusting its leadership by then, and
@@ -164,7 +165,7 @@ func TestOnlyCandidateResignsOnce(t *testing.T) {
 		time.Sleep(2 * time.Second) // simulated time for the first heartbeats, as in inCluster
 		epoch := c.image().ControllerEpoch()
 		c.cut(1, 2, 3)
-		time.Sleep(time.Minute) // simulated time in which a second resignation must not happen
+		time.Sleep(testutil.Size(beyondHold, time.Minute)) // simulated time in which a second resignation must not happen
 		if img := c.image(); img.ControllerID() != 1 || img.ControllerEpoch() > epoch+1 {
 			t.Errorf("controller %d after %d elections", img.ControllerID(), img.ControllerEpoch()-epoch)
 		}
@@ -205,7 +206,7 @@ func TestWithoutStoreAndController(t *testing.T) {
 func TestOnlyTheControllerMisses(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.createTopic(2, 3, 1)
-		for _, hold := range []time.Duration{firstHold, 2 * firstHold} {
+		for _, hold := range testutil.Size([]time.Duration{firstHold}, []time.Duration{firstHold, 2 * firstHold}) {
 			c.cut(1, 2)
 			c.between(3*time.Second, 4200*ms, "degraded", func() bool {
 				if img := c.image(); img.Broker(2).Failed || img.ControllerID() != 1 || c.anyCutOff(1, 2, 3)() {

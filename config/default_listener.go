@@ -17,7 +17,7 @@ func IsLoopback(host string) bool {
 // clients to connect to their own machine accepts no other machine.
 func (l *layers) defaultOf(k *Key) Value {
 	if k.Name != "listeners" {
-		return k.DefaultValue()
+		return brokerDefaults()[k.Name]
 	}
 	listeners, _ := parse(TypeList, "PLAINTEXT://"+net.JoinHostPort(l.defaultListenerHost(), "9092")) // every text is a list
 	return listeners

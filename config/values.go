@@ -42,6 +42,15 @@ func newValues(static map[string]setting) *Values {
 	return v
 }
 
+// brokerDefaults are parsed once, because resolve needs hundreds of them at each call.
+var brokerDefaults = sync.OnceValue(func() map[string]Value {
+	defaults := make(map[string]Value, len(brokerKeys))
+	for i := range brokerKeys {
+		defaults[brokerKeys[i].Name] = brokerKeys[i].DefaultValue()
+	}
+	return defaults
+})
+
 func resolve(static map[string]setting, cluster, broker map[string]Value) *layers {
 	l := &layers{static: static, cluster: cluster, broker: broker, effective: make([]Value, len(brokerKeys))}
 	for i := range brokerKeys {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-broker/gregor/auth"
+	"github.com/gregor-broker/gregor/config"
 	"github.com/gregor-broker/gregor/doctor/diagnosis"
 	"github.com/gregor-broker/gregor/metadata"
 )
@@ -21,6 +22,8 @@ type exam struct {
 	// only has the groups to examine. If it is empty, the exam is about the whole cluster.
 	only  map[string]bool
 	found results
+	// topicConfigs has the results of topicConfig.
+	topicConfigs map[string]*config.TopicConfig
 }
 
 type results struct {
@@ -52,6 +55,17 @@ func (e *exam) sees(all ...resource) bool {
 }
 
 func (e *exam) seesTopic(name string) bool { return e.sees(resource{metadata.ACLTopic, name}) }
+
+// topicConfig resolves a topic's settings only once, although thousands of groups may read the topic.
+func (e *exam) topicConfig(name string) *config.TopicConfig {
+	if e.topicConfigs == nil {
+		e.topicConfigs = map[string]*config.TopicConfig{}
+	}
+	if e.topicConfigs[name] == nil {
+		e.topicConfigs[name] = new(e.Config.Topic(e.img.Topic(name).Configs))
+	}
+	return e.topicConfigs[name]
+}
 
 // run runs checks side by side, and leaves behind those that hang.
 func (e *exam) run(ctx context.Context, limit time.Duration, checks []step) {

@@ -15,7 +15,7 @@ func (g *groupExam) checkRetention() {
 		return
 	}
 	for _, b := range g.behind {
-		switch c := g.Config.Topic(g.img.Topic(b.Topic).Configs); {
+		switch c := g.topicConfig(b.Topic); {
 		case grouplog.Overtaken(b.Offset, b.logStart), b.oldest < min(b.Offset, b.logStart):
 			g.reportOvertaken(b.Topic, true).detail("Its offset in %v is %d, and the log starts at %d.", b, b.oldest, b.logStart)
 			return

@@ -168,10 +168,14 @@ func TestSpecialOffsets(t *testing.T) {
 		if _, err := harness.Produce(c, t.TempDir(), recs, harness.Conf("acks", "all", "linger.ms", "50")); err != nil {
 			t.Fatal(err)
 		}
+		// After other tests have deleted topics, gregor's partitions begin above leader epoch 0.
+		topics, err := franz(t, b).Admin().ListTopics(t.Context(), topic)
+		harness.Must(t, err)
+		epoch := fmt.Sprint(topics[topic].Partitions[0].LeaderEpoch)
 		wantLines(t, mustDo(t, c, "special", topic, "0"),
-			"EarliestSpec 0 -1 0", "LatestSpec 5 -1 0", fmt.Sprintf("MaxTimestampSpec 3 %d 0", now-100),
-			"EarliestLocalSpec 0 -1 0", "LatestTieredSpec -1 -1 -1")
-		wantLines(t, mustDo(t, c, "latest", topic, "0"), "5 0")
+			"EarliestSpec 0 -1 "+epoch, "LatestSpec 5 -1 "+epoch, fmt.Sprintf("MaxTimestampSpec 3 %d %s", now-100, epoch),
+			"EarliestLocalSpec 0 -1 "+epoch, "LatestTieredSpec -1 -1 -1")
+		wantLines(t, mustDo(t, c, "latest", topic, "0"), "5 "+epoch)
 		size := mustDo(t, c, "size", topic, "0")
 		if len(size) != 1 || size[0][0] == "0" || size[0][1] != "0" || size[0][2] != "false" {
 			t.Fatalf("log directory: %v, want a size, no lag, not a future replica", size)

@@ -833,9 +833,11 @@ func (s *script) idempotent() {
 	ask("a new epoch", p, 1, 0, 1)
 	ask("the old epoch", p, 0, 22, 1)
 	ask("a new producer not from 0", p+1, 0, 7, 1)
+	ask("the retry of a new producer not from 0", p+1, 0, 7, 1)
 	ask("negative sequence", p+2, 0, -1, 1)
 	ask("negative epoch", p+3, -1, 0, 1)
 	ask("sequence at the end", p+4, 0, 2147483647, 1)
+	ask("the retry of a sequence at the end", p+4, 0, 2147483647, 1)
 	s.ask("Produce idempotent: two batches", produceRequest(9, topic, [16]byte{}, 0,
 		append(wire.NewBatch(s.base, wire.Rec{}).Producer(p+5, 0, 0).Bytes(), wire.NewBatch(s.base, wire.Rec{}).Producer(p+5, 0, 1).Bytes()...)))
 }

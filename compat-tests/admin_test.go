@@ -168,10 +168,7 @@ func TestSpecialOffsets(t *testing.T) {
 		if _, err := harness.Produce(c, t.TempDir(), recs, harness.Conf("acks", "all", "linger.ms", "50")); err != nil {
 			t.Fatal(err)
 		}
-		// After other tests have deleted topics, gregor's partitions begin above leader epoch 0.
-		topics, err := franz(t, b).Admin().ListTopics(t.Context(), topic)
-		harness.Must(t, err)
-		epoch := fmt.Sprint(topics[topic].Partitions[0].LeaderEpoch)
+		epoch := leaderEpoch(t, b, topic)
 		wantLines(t, mustDo(t, c, "special", topic, "0"),
 			"EarliestSpec 0 -1 "+epoch, "LatestSpec 5 -1 "+epoch, fmt.Sprintf("MaxTimestampSpec 3 %d %s", now-100, epoch),
 			"EarliestLocalSpec 0 -1 "+epoch, "LatestTieredSpec -1 -1 -1")

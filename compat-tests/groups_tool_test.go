@@ -120,7 +120,7 @@ func TestConsumerGroupCommand(t *testing.T) {
 			describe("classic", classic, nil, offsetColumns, classic+" "+topic+" 0 10 10 0 "+dynamic+" /127.0.0.1 live", classic+" "+topic+" 1 10 10 0 "+dynamic+" /127.0.0.1 live"),
 			describe("consumer", consumer, nil, offsetColumns, consumer+" "+topic+" 0 10 10 0 "+uuid+" /127.0.0.1 live", consumer+" "+topic+" 1 10 10 0 "+uuid+" /127.0.0.1 live"),
 			describe("idle", idle, []string{"--offsets"}, offsetColumns, idle+" "+topic+" 0 4 10 6 - - -", idle+" "+topic+" 1 6 10 4 - - -"),
-			describe("verbosely", classic, []string{"--offsets", "--verbose"}, "GROUP TOPIC PARTITION LEADER-EPOCH CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID", classic+" "+topic+" 0 0 10 10 0 "+dynamic+" /127.0.0.1 live"),
+			describe("verbosely", classic, []string{"--offsets", "--verbose"}, "GROUP TOPIC PARTITION LEADER-EPOCH CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID", classic+" "+topic+" 0 "+leaderEpoch(t, b, topic)+" 10 10 0 "+dynamic+" /127.0.0.1 live"),
 			describe("members of classic", classic, []string{"--members"}, memberColumns, classic+" "+dynamic+" /127.0.0.1 live 2"),
 			describe("members of consumer", consumer, []string{"--members"}, memberColumns, consumer+" "+uuid+" /127.0.0.1 live 2"),
 			describe("members of classic verbosely", classic, []string{"--members", "--verbose"}, memberColumns+" CURRENT-EPOCH CURRENT-ASSIGNMENT TARGET-EPOCH TARGET-ASSIGNMENT", classic+" "+dynamic+" /127.0.0.1 live 2 - "+topic+":0,1 - -"),

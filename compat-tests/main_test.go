@@ -233,6 +233,14 @@ func createTopic(t *testing.T, b *harness.Broker, partitions int, conf ...string
 	return topic
 }
 
+// leaderEpoch returns the epoch of a topic's partition 0. After other tests have deleted topics, gregor's partitions begin above 0.
+func leaderEpoch(t *testing.T, b *harness.Broker, topic string) string {
+	t.Helper()
+	topics, err := franz(t, b).Admin().ListTopics(t.Context(), topic)
+	harness.Must(t, err)
+	return fmt.Sprint(topics[topic].Partitions[0].LeaderEpoch)
+}
+
 // settle waits until every partition of a topic answers.
 func settle(t *testing.T, b *harness.Broker, topic string, partitions int) {
 	t.Helper()

@@ -216,8 +216,12 @@ func TestExportKilledCluster(t *testing.T) {
 	w.tool("kafka-topics", "--create", "--topic", "diverged", "--replica-assignment", "3:1:2", "--config", "segment.bytes=1048576")
 	c.produce(c.cl, &kgo.Record{Topic: "diverged", Value: []byte("committed")})
 
-	// Only the leader gets these records, which fill several segments.
-	unsafe := client(t, w.addr(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	// Only the leader gets these records, which fill several segments. With acks=1, the leader would wait for its followers.
+	segments := func() []string {
+		files, _ := filepath.Glob(filepath.Join(outdated.DataDir, "diverged-0", "*.log"))
+		return files
+	}
+	unsafe := client(t, w.addr(), kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	c.produce(unsafe, &kgo.Record{Topic: "diverged"})
 	all := w.Nodes
 	w.Nodes = all[:2]
@@ -230,6 +234,7 @@ func TestExportKilledCluster(t *testing.T) {
 	for range 4 {
 		c.produce(unsafe, &kgo.Record{Topic: "diverged", Value: make([]byte, 600_000)})
 	}
+	patiently.AwaitTrue(t, "a segment for each large record", func() bool { return len(segments()) == 4 })
 	outdated.Kill()
 	signalFollowers(syscall.SIGCONT)
 	c.produce(c.cl, &kgo.Record{Topic: "diverged", Value: []byte("of the next leader")})
@@ -241,7 +246,7 @@ func TestExportKilledCluster(t *testing.T) {
 	w.Nodes = all
 	w.export()
 	w.compare(before)
-	if segments, _ := filepath.Glob(filepath.Join(outdated.DataDir, "diverged-0", "*.log")); len(segments) > 2 {
+	if segments := segments(); len(segments) > 2 {
 		t.Errorf("Kafka has not truncated %q", segments)
 	}
 	commit()

@@ -161,7 +161,7 @@ func TestNothingFailedNothingLost(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(testutil.Size(2*defaultRecoveryTimeout, time.Hour))
+		time.Sleep(beyondRecovery) // simulated time in which all brokers are down
 		for i, b := range brokers {
 			run(int32(i+1), b.BrokerEpoch())
 			time.Sleep(3 * time.Second)

@@ -86,6 +86,11 @@ func startLab() error {
 		syscall.Mount("proc", "/proc", "proc", 0, ""), syscall.Mount("run", "/run", "tmpfs", 0, ""), kubelet.MakeBridge()); err != nil {
 		return err
 	}
+	// The balancer moves no replica to a full disk, so the volumes must not share the free space of the machine's.
+	volumes := lab.VolumeDir("", "")
+	if err := errors.Join(os.Mkdir(volumes, 0o755), syscall.Mount("volumes", volumes, "tmpfs", 0, "size=64g")); err != nil {
+		return err
+	}
 	log.SetOutput(events)
 	log.SetFlags(log.Lmicroseconds | log.LUTC)
 	lab.Images = map[string]string{"gregor:latest": first, "gregor:next": next}

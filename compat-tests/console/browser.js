@@ -27,8 +27,9 @@ const done = (what) => console.log("ok:", what);
 
 // reach presses Tab until an element has the focus.
 async function reach(page, selector) {
-  const target = await page.locator(selector).first().elementHandle();
-  for (let presses = 0; !(await target.evaluate((e) => e === document.activeElement)); presses++) {
+  // Unlike a handle, a locator survives a reload that comes before the first key.
+  const focused = page.locator(selector).first().and(page.locator(":focus"));
+  for (let presses = 0; !(await focused.count()); presses++) {
     assert.ok(presses < 80, `${page.url()}: the keyboard does not reach ${selector}`);
     await page.keyboard.press("Tab");
   }
@@ -319,7 +320,7 @@ async function operate(open, bucket) {
   const page = await open();
   await submit(page, "/new-topic", { "#name": "orders", "#partitions": "8" }, "Create", /was created/);
   await submit(page, "/brokers", {}, "Pause", /balancer is paused/);
-  await submit(page, "/brokers/4/", {}, "Start maintenance", /is in maintenance/);
+  await submit(page, "/brokers/4/", {}, "Start maintenance", /from normal to maintenance/);
   await page.click("text=Drain…");
   await page.locator("text=Nothing moves until you resume").waitFor();
   await lookAt(open, ["/", "/brokers", "/brokers/4/", "/brokers/4/drain"]);
@@ -327,12 +328,16 @@ async function operate(open, bucket) {
   const watching = await open();
   await watching.goto(site + "/brokers#balancer"); // A browser's own refresh would only scroll.
   await watching.locator("text=Broker 4 is being drained").waitFor();
+  await page.goto(site + "/brokers");
+  await reach(page, 'main button:text-is("Resume")');
+  for (let reloads = 0; reloads < 2; reloads++) await watching.waitForEvent("load");
+  assert.equal(await page.evaluate(() => document.activeElement.textContent), "Resume", "a reload took the keyboard's focus");
   await submit(page, "/brokers", {}, "Resume", /no longer paused/);
   await watching.locator("text=The drain of broker 4 has finished").waitFor({ timeout: 120_000 });
   assert.equal(watching.url(), site + "/brokers#balancer");
   await page.goto(site + "/brokers/4/");
   await reloadUntil(page, /Replicas\s+0\s/i);
-  await submit(page, "", {}, "End the drain", /normal service/);
+  await submit(page, "", {}, "End the drain", /from drain to normal/);
   await submit(page, "/new-topic", { "#name": "everywhere", "#replicas": "4" }, "Create", /was created/);
   await page.goto(site + "/brokers/4/drain");
   await reloadUntil(page, /cannot be drained.*everywhere-0/s);

@@ -21,9 +21,17 @@ for (const field of document.querySelectorAll(".filter select, .filter input[typ
 const parsed = (html) => new DOMParser().parseFromString(html, "text/html");
 const fetched = async (url, signal) => parsed(await (await fetch(url, { signal })).text());
 
-// A page's refresh only scrolls if the address has a fragment. That would cancel a reload, so the reload comes after it.
-const refresh = document.querySelector("meta[http-equiv=refresh]");
-if (refresh && location.hash) addEventListener("load", () => setTimeout(() => location.reload(), parseInt(refresh.content) * 1000 + 500));
+// A page that shows progress reloads itself. A reload loses the focus, so it waits for whoever is using the keyboard.
+if (document.querySelector("#reloads")) {
+  const reloadIn = (seconds) => setTimeout(() => location.reload(), seconds * 1000);
+  let timer = reloadIn(2);
+  document.addEventListener("keydown", () => {
+    clearTimeout(timer);
+    timer = reloadIn(15);
+  });
+  // A reload would cancel the request of a form or link that is still on its way.
+  addEventListener("beforeunload", () => clearTimeout(timer));
+}
 
 // A click on a record opens it below its line.
 document.addEventListener("click", async (event) => {

@@ -50,13 +50,23 @@ func (c *cluster) destroy() {
 	c.play(lose)
 }
 
-// restore runs the page's commands that restore and start the nodes, with further flags for the restore.
+// restore runs the page's commands for a restore, with further flags for the first.
 func (c *cluster) restore(flags string) {
+	c.t.Helper()
+	c.restoreNodes(flags)
+	c.resumeDeletion()
+}
+
+func (c *cluster) restoreNodes(flags string) {
 	c.t.Helper()
 	began := time.Now()
 	c.t.Log(c.run(strings.TrimSpace(c.next(restore)) + " " + flags).log())
 	c.play(restore).awaitReady(3)
 	c.t.Logf("RESULT: the restore took %.1f s, from the command until all nodes were ready", time.Since(began).Seconds())
+}
+
+func (c *cluster) resumeDeletion() {
+	c.t.Helper()
 	c.next(restore) // reads the page's own topic
 	c.play(restore)
 }

@@ -30,7 +30,7 @@ func TestRollback(t *testing.T) {
 	for _, signal := range []string{"KILL", "TERM"} {
 		l.write()
 		l.awaitSnapshotInsideSegment()
-		c.restart(signal, previous)
+		c.rollBack(signal, previous)
 		l.check()
 		l.write()
 		c.restart(signal, current)
@@ -40,7 +40,9 @@ func TestRollback(t *testing.T) {
 	c.awaitBackup(orders, l.end)
 	c.destroy()
 	c.install(previous)
-	c.restore("")
+	c.restoreNodes("")
+	c.install(current) // the page's last command is new, and the nodes keep running the previous release
+	c.resumeDeletion()
 	l.check()
 	c.checkUserAndSchema(orders, linesTopic)
 }
@@ -53,8 +55,28 @@ func (c *cluster) install(binary string) {
 // restart ends all nodes with a signal, and starts them with a binary.
 func (c *cluster) restart(signal, binary string) {
 	c.t.Helper()
+	c.stop(signal)
+	c.startWith(binary)
+}
+
+// rollBack is restart with the step that docs/upgrading.md has for a crash.
+func (c *cluster) rollBack(signal, previous string) {
+	c.t.Helper()
+	if c.stop(signal); signal == "KILL" {
+		c.run("for n in 1 2 3; do gregor journal replay $n.properties; done")
+	}
+	c.startWith(previous)
+}
+
+func (c *cluster) stop(signal string) {
+	c.t.Helper()
+	c.run("kill -" + signal + " $(jobs -p); wait")
+}
+
+func (c *cluster) startWith(binary string) {
+	c.t.Helper()
 	c.install(binary)
-	c.run("kill -" + signal + " $(jobs -p); wait\nfor n in 1 2 3; do gregor start $n.properties & done").awaitReady(3)
+	c.run("for n in 1 2 3; do gregor start $n.properties & done").awaitReady(3)
 }
 
 // ledger remembers the committed records of the topic orders.

@@ -298,7 +298,10 @@ func (s *shop) heard(m *harness.Member, e harness.Event) {
 		// the instance slept or the broker was away for too long, is answered
 		// INVALID_TXN_STATE, by Apache Kafka as by gregor. Kafka Streams takes that
 		// for fatal.
-		if s.guarantee == "exactly_once_v2" && strings.Contains(e.State, "InvalidTxnStateException") {
+		lateCommit := strings.Contains(e.State, "InvalidTxnStateException")
+		// A fenced member of 4.2.0 can poll buffered records of the tasks that it has just lost (KAFKA-20321).
+		lostTask := s.version == "4.2.0" && strings.Contains(e.State, "NullPointerException")
+		if s.guarantee == "exactly_once_v2" && (lateCommit || lostTask) {
 			s.t.Logf("%s gave up: %s", m.Name, e.State)
 			s.fallen = append(s.fallen, m)
 			return

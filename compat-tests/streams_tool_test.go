@@ -100,7 +100,8 @@ func TestStreamsGroupCommand(t *testing.T) {
 	needAll(t)
 	onAll(t, func(t *testing.T, b *harness.Broker) {
 		topic := createTopic(t, b, 2)
-		if _, err := harness.Produce(franz(t, b), t.TempDir(), []harness.Record{{Topic: topic, Value: []byte("v")}, {Topic: topic, Value: []byte("v")}}, "-"); err != nil {
+		record := harness.Record{Topic: topic, Timestamp: -1, Value: []byte("v")} // retention would soon delete a record of the time 0
+		if _, err := harness.Produce(franz(t, b), t.TempDir(), []harness.Record{record, record}, "-"); err != nil {
 			t.Fatal(err)
 		}
 		group := "app-" + topicName(t)

@@ -26,31 +26,44 @@ func (w watermarks) behind(other watermarks) bool {
 	return w.start < other.start || w.stable < other.stable || w.high < other.high
 }
 
+// marksSource is a leader, or one replica in one cluster. The brokers of a link's two clusters have the same ids.
+type marksSource struct {
+	leadership
+	replicaIn *cluster
+}
+
+func (c *consumer) marksFrom(l leadership) marksSource {
+	if c.AnyReplica {
+		return marksSource{l, c.cluster()}
+	}
+	return marksSource{leadership: l}
+}
+
 // portion is what a response has of a partition.
 type portion struct{ batches, bytes int }
 
 // judgeMarks wants no watermark to move back within a leader epoch.
 func (c *consumer) judgeMarks(p *partition, now watermarks, asked time.Time) {
 	if c.AnyReplica {
-		p.marks[now.leader] = now
+		p.marks[c.marksFrom(now.leader)] = now
 		return
 	}
 	if c.told != nil {
 		c.told[p] = now
 	}
-	before := p.marks[now.leader]
+	before := p.marks[c.marksFrom(now.leader)]
 	restarts := c.readsShadows() && (p.topic.kind == compacted || before.start == before.high)
 	if excuse.Check("P17 watermarks only rise").Unless("restarted mirror", restarts).Fails(now.behind(before) && before.at.Before(asked)) {
 		c.s.failf("P17 watermark order: in epoch %d, %v had %v, and then %v", now.leader.epoch, p, before, now)
 	}
 	if restarts || !now.behind(before) {
-		p.marks[now.leader] = now
+		p.marks[c.marksFrom(now.leader)] = now
 	}
 }
 
 // readableEnd is an offset up to which a broker can serve the consumer now. A follower's watermarks may lag, and may move back.
 func (c *consumer) readableEnd(p *partition, from leadership) int64 {
-	switch told := p.marks[from]; {
+	switch told := p.marks[c.marksFrom(from)]; {
 	case c.AnyReplica && time.Since(told.at) > newsTime:
 		return 0
 	case c.Committed:
@@ -63,8 +76,8 @@ func (c *consumer) readableEnd(p *partition, from leadership) int64 {
 
 // upToDate wants a consumer to have heard what others have. A fetch session leaves out only partitions that have not changed.
 func (c *consumer) upToDate(p *partition) error {
-	if told, ok := c.told[p]; ok && c.cluster().stillLeads(p, told.leader) && told.behind(p.marks[told.leader]) {
-		return fmt.Errorf("fetch session: %s has heard %v of %v, and others %v", c, told, p, p.marks[told.leader])
+	if told, ok := c.told[p]; ok && c.cluster().stillLeads(p, told.leader) && told.behind(p.marks[c.marksFrom(told.leader)]) {
+		return fmt.Errorf("fetch session: %s has heard %v of %v, and others %v", c, told, p, p.marks[c.marksFrom(told.leader)])
 	}
 	return nil
 }

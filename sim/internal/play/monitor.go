@@ -49,6 +49,8 @@ func (c *client) watchIdleGroup() {
 		}
 		if err == nil && c.expect(resp, resp.ErrorCode) == nil {
 			loaded = at
+		} else if !wasSure() {
+			loaded = leadership{} // the group is not idle while the write of a failed confirmation is uncommitted
 		}
 	}
 }

@@ -63,7 +63,7 @@ type partition struct {
 	// leaders has the leader of each epoch that a client has heard of.
 	leaders map[int32]int32
 	// marks has the latest watermarks that a consumer was told by each leader.
-	marks map[leadership]watermarks
+	marks map[marksSource]watermarks
 	// epochs has the offsets that consumers have found in each leader epoch.
 	epochs map[int32]span
 	// lostAt is the time of the last permitted loss. forgottenAt is that of the last one after which the coordinator may not have
@@ -79,7 +79,7 @@ func (t *topic) outlastsLoss() bool {
 func (t *topic) addPartition() *partition {
 	p := &partition{
 		Log:   judge.Log{ID: rand.Uint32(), Compacted: t.kind == compacted, Retention: t.retention},
-		topic: t, index: int32(len(t.partitions)), leaders: map[int32]int32{}, marks: map[leadership]watermarks{}, epochs: map[int32]span{},
+		topic: t, index: int32(len(t.partitions)), leaders: map[int32]int32{}, marks: map[marksSource]watermarks{}, epochs: map[int32]span{},
 	}
 	t.partitions = append(t.partitions, p)
 	return p
